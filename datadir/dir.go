@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/jonboulle/clockwork"
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/raftlog/disk"
@@ -51,6 +52,14 @@ func (d Dir) Backend() string { return filepath.Join(d.Snap(), "db") }
 
 // OldBackend returns the path to which SetAside moves etcd's file. No server reads it.
 func (d Dir) OldBackend() string { return d.Backend() + ".old" }
+
+// FindBackend returns OldBackend if etcd's file has only that name, and Backend otherwise.
+func (d Dir) FindBackend() string {
+	if !fileutil.Exist(d.Backend()) && fileutil.Exist(d.OldBackend()) {
+		return d.OldBackend()
+	}
+	return d.Backend()
+}
 
 // StoreOptions returns the options with which keelson's store must be opened. The store may be a copy, and ahead of the
 // log.

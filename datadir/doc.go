@@ -7,7 +7,7 @@
 // etcd's bbolt file, and member/snap/keelson.db is keelson's SQLite file. A directory may hold both. Each is the
 // state after some entry, and the log tells which one is current: see current.go. A server can start from its own file
 // while the log reaches back to that entry. TakeOver makes keelson's file from etcd's, and GiveBack etcd's from
-// keelson's. SetAside renames etcd's file when no etcd can start from it any more.
+// keelson's. SetAside renames etcd's file before keelson acknowledges a write that the file lacks.
 //
 // Prepare makes the files ready for the start of a server.
 // MoveAside makes room for a new start after an error that IsDamage.
@@ -19,8 +19,8 @@
 //
 // MakeStandby closes a directory to all servers, and Promote makes a member of the store that was kept there.
 //
-// Place on the request's path: none. The server uses the package before it opens its store and after snapshots of the
-// log, and keelsonctl uses it for migrations, for recovery and to read members that do not run.
+// Place on the request's path: none. The server uses the package before it opens its store and after its first write
+// to the log, and keelsonctl uses it for migrations, for recovery and to read members that do not run.
 //
 // Invariants, by their number in ARCHITECTURE.md:
 //

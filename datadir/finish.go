@@ -16,17 +16,19 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
-// SetAside moves etcd's store, if there is one, to OldBackend. It is for a running keelson that has just saved a
-// snapshot of the log: no etcd can start from the file any more. Programs that copy the file as a backup, or restore a
-// cluster from it, must not take it for current data. After an error, the next snapshot tries again.
-func (d Dir) SetAside(logger *zap.Logger) {
+// SetAside durably moves etcd's store, if there is one, to OldBackend. It is for a keelson that has written to the WAL,
+// and has not acknowledged the write yet. From then on the file lacks writes, so a job that copies it as a backup must
+// fail. Before that write, the file keeps its name, so that etcd can simply start again after a failed takeover.
+func (d Dir) SetAside(logger *zap.Logger) error {
 	err := os.Rename(d.Backend(), d.OldBackend())
 	switch {
 	case err == nil:
-		logger.Info("renamed etcd's old store, because etcd can no longer start from it", zap.String("path", d.OldBackend()))
+		logger.Info("renamed etcd's old store, because keelson does not update it", zap.String("path", d.OldBackend()))
 	case !errors.Is(err, fs.ErrNotExist):
-		logger.Warn("cannot rename etcd's old store, which is out of date and must not be used as a backup", zap.Error(err))
+		return fmt.Errorf("cannot rename etcd's old store, which a backup job could mistake for current data: %w. "+
+			"Move %s out of the data directory, and retry", err, d.Backend())
 	}
+	return syncDir(d.Snap()) // also without the file, because an earlier process may have crashed just after the rename
 }
 
 // Finish removes etcd's store, which a take-over leaves, and returns its size in bytes: 0 if there is none. keelson may

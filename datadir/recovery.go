@@ -270,7 +270,9 @@ func (d Dir) finishRecovery() error {
 	if !fileutil.Exist(d.recovering()) {
 		return nil
 	}
-	d.SetAside(zap.NewNop())
+	if err := d.SetAside(zap.NewNop()); err != nil {
+		return err
+	}
 	// The cluster that begins here has not served, and its revision is above those of the other clusters. No entry
 	// leads to that revision from a spare snapshot.
 	if err := errors.Join(os.RemoveAll(d.Served()), os.RemoveAll(d.Rivals()), d.RemoveSpare(), syncDir(d.Snap()), d.Own()); err != nil {

@@ -225,6 +225,9 @@ func TestFinish(t *testing.T) {
 	}
 	s.Stop()
 	d := New(s.DataDir(), "")
+	if err := os.Rename(d.OldBackend(), d.Backend()); err != nil { // for the etcd that is imitated below
+		t.Fatal(err)
+	}
 	m, log := openToWrite(t, d)
 	last, term := m.content.State.AppliedIndex, m.state.GetTerm()+1 // as an etcd --force-new-cluster replaces the entry
 	err := log.Save(&raftpb.HardState{Term: new(term), Vote: new(uint64(0)), Commit: new(last)},
@@ -240,7 +243,6 @@ func TestFinish(t *testing.T) {
 	if err != nil || free == 0 {
 		t.Errorf("a dry run finds %d bytes, %v", free, err)
 	}
-	d.SetAside(zap.NewNop())
 	if freed, err := d.Finish(t.Context()); err != nil || freed != free {
 		t.Errorf("after the take-over: %d bytes are freed of %d: %v", freed, free, err)
 	}

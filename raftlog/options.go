@@ -54,6 +54,9 @@ type Options struct {
 	Logger *zap.Logger
 	// Events are callbacks for metrics and tests. Default: no callbacks.
 	Events Events
+	// AfterFirstWrite is called once, when the first entries or snapshot since Open are durable, and before they are
+	// applied or acknowledged. An error stops the log. Default nil.
+	AfterFirstWrite func() error
 
 	// TickInterval is the time between heartbeats.
 	TickInterval time.Duration

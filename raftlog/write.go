@@ -38,6 +38,8 @@ type writer struct {
 	failed  batch
 	failure error
 
+	hasWritten bool // Options.AfterFirstWrite is no longer due; guarded by role
+
 	// Guarded by Log.mu.
 	queue    []queuedAppend    // raft's append messages, in order
 	held     *raftpb.HardState // newer than the last saved state, for the next batch; may be nil
@@ -337,10 +339,24 @@ func (l *Log) save(b *batch) error {
 	if err := l.remember(b); err != nil {
 		return err
 	}
+	if err := l.reportFirstWrite(b); err != nil {
+		l.die(err) // with its own message, because the WAL is not at fault
+		return err
+	}
 	if l.opts.Events.Saved != nil {
 		l.opts.Events.Saved(len(b.entries))
 	}
 	return nil
+}
+
+// reportFirstWrite calls Options.AfterFirstWrite if that is due. A batch that only answers a pre-vote writes nothing.
+func (l *Log) reportFirstWrite(b *batch) error {
+	hasData := len(b.entries) > 0 || b.snapshot != nil
+	if l.writer.hasWritten || !hasData || l.opts.AfterFirstWrite == nil {
+		return nil
+	}
+	l.writer.hasWritten = true
+	return l.opts.AfterFirstWrite()
 }
 
 // store makes b durable.

@@ -185,10 +185,20 @@ func (e *examination) offerWholeWAL(ctx context.Context) error {
 	return nil
 }
 
-// offerEtcdFile is for the first hours after a takeover.
+// offerEtcdFile is for the first hours after a takeover, while the WAL continues etcd's file. The file may stay for
+// months, and must not be advised without the writes since.
 func (e *examination) offerEtcdFile(ctx context.Context) error {
-	if etcd, err := boltfile.Inspect(e.Dir.Backend()); err == nil && etcd.AppliedIndex > 0 {
-		return e.offerFile(ctx, Restore{From: e.Dir.Backend(), Index: etcd.AppliedIndex}, etcd.AppliedTerm)
+	path := e.Dir.FindBackend()
+	etcd, err := boltfile.Inspect(path)
+	if err != nil || etcd.AppliedIndex == 0 {
+		return nil
+	}
+	before := e.Best
+	if err := e.offerFile(ctx, Restore{From: path, Index: etcd.AppliedIndex}, etcd.AppliedTerm); err != nil {
+		return err
+	}
+	if !e.Best.UsesWAL {
+		e.Best = before
 	}
 	return nil
 }

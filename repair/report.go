@@ -133,7 +133,7 @@ func (r *Report) Command(restore Restore) string {
 	if restore.From != "" {
 		words = append(words, cmdline.Absolute(restore.From))
 	}
-	if restore.From == r.Dir.Backend() {
+	if restore.From == r.Dir.Backend() || restore.From == r.Dir.OldBackend() {
 		words = append(words, "--skip-hash-check")
 	}
 	if restore.UsesWAL {

@@ -259,12 +259,12 @@ func (n *node) openLog(c *config, id start.Identity, seen *observed) (err error)
 	opts := logOptions(c, id, n.logger)
 	opts.Transport, opts.PutOffSnapshots = n.peers, n.beingCopied
 	opts.Overloaded = n.store.Overloaded
+	opts.AfterFirstWrite = func() error { return c.Dir().SetAside(n.logger) }
 	opts.Events = logEvents(seen.raft, n.logger, opts.TickInterval)
 	pacing := metrics.NewPacing(prometheus.DefaultRegisterer, seen.delayedBytes)
 	opts.Events.Gathered = pacing.Gathered
 	opts.Events.Delayed = pacing.Delayed
 	opts.Events.NoRoom = pacing.Refused
-	opts.Events.SnapshotSaved = func(raftlog.SnapshotInfo) { c.Dir().SetAside(n.logger) }
 	opts.Events.SnapshotSendFailed = func(raftlog.TransferInfo) { n.store.Suspect() }
 	opts.Events.ClosingSegment = n.closingSegment
 	metrics.NewMembers(prometheus.DefaultRegisterer, seen.memberStats)

@@ -141,7 +141,7 @@ func restoreByHand(t *testing.T, d datadir.Dir) {
 	put(t, other, 5, 10)
 	other.Stop()
 	from := datadir.New(other.DataDir(), "")
-	err := errors.Join(os.RemoveAll(d.WAL), os.Remove(d.Backend()), os.CopyFS(d.WAL, os.DirFS(from.WAL)), os.Rename(from.Backend(), d.Backend()))
+	err := errors.Join(os.RemoveAll(d.WAL), os.CopyFS(d.WAL, os.DirFS(from.WAL)), os.Rename(from.Backend(), d.Backend()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,6 +31,7 @@ func TestKilled(t *testing.T) {
 		if err := os.Remove(dir.Store()); err != nil && !os.IsNotExist(err) {
 			t.Fatal(err)
 		}
+		restoreEtcdName(t, dir) // the previous start may have got as far as its first write
 		s.Run()
 		moment := rand.N(whole)
 		time.Sleep(moment)
@@ -40,12 +41,21 @@ func TestKilled(t *testing.T) {
 	}
 	s.Run()
 	wantContent(ctx, t, s, want)
-	if after := filesOf(t, dir.Snap())[dir.Backend()]; after != before {
+	if after := filesOf(t, dir.Snap())[dir.OldBackend()]; after != before {
 		t.Error("etcd's store has changed")
 	}
 	s.Stop()
+	restoreEtcdName(t, dir)
 	s.Become(harness.Etcd).Run()
 	wantContent(ctx, t, s, want)
+}
+
+// restoreEtcdName gives etcd's store its first name, if keelson has renamed it.
+func restoreEtcdName(t *testing.T, dir datadir.Dir) {
+	t.Helper()
+	if err := os.Rename(dir.OldBackend(), dir.Backend()); err != nil && !os.IsNotExist(err) {
+		t.Fatal(err)
+	}
 }
 
 // duration starts keelson and returns the time until it has made its store.

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"keelson.io/keelson/datadir"
+	"keelson.io/keelson/repair"
 	"keelson.io/keelson/test/harness"
 )
 
@@ -99,8 +101,27 @@ func TestTornAfterTakeover(t *testing.T) {
 	edit(t, storeOf(s.DataDir()), tear)
 	edit(t, spares(s)[0], tear)
 	said, _ := tryToStart(t, harness.Keelson, s.DataDir())
-	succeeds(t, advised(says(t, said, "snap/db --skip-hash-check")))
+	succeeds(t, advised(says(t, said, "snap/db.old --skip-hash-check")))
 	wantContent(t, startRestored(t, harness.Keelson, s.DataDir()+".new").Client(t), want)
+}
+
+// TestStaleEtcdFileIsNotAdvised has etcd's old file, but no WAL that adds the writes since the takeover.
+func TestStaleEtcdFileIsNotAdvised(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Etcd, harness.Options{Args: quick})
+	put(t, s.Client(t), "old", harness.Noise(50_000))
+	s.Stop()
+	s.Become(harness.Keelson).WithArgs("--spare-snapshot-max-bytes=0").Restart()
+	put(t, s.Client(t), "new", "1")
+	s.Stop()
+	edit(t, storeOf(s.DataDir()), tear)
+	dir := datadir.New(s.DataDir(), "")
+	if err := os.RemoveAll(dir.WAL); err != nil {
+		t.Fatal(err)
+	}
+	if report, err := repair.Examine(t.Context(), dir); err != nil || report.Best != nil {
+		t.Errorf("the report is %+v, %v", report, err)
+	}
 }
 
 func TestSpareIsRemoved(t *testing.T) {

@@ -281,6 +281,7 @@ func (m *migration) plan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	m.noteStaleFile(m.target())
 	return errors.Join(m.Print(p, p.table()), p.checkSpace())
 }
 
@@ -293,6 +294,7 @@ func (m *migration) run(ctx context.Context) error {
 		return err
 	}
 	to := m.target()
+	m.noteStaleFile(to)
 	err = from.migrate(ctx, to)
 	if errors.Is(err, datadir.ErrNotEmpty) && m.isBootstrapped(ctx, from, to) {
 		err = nil
@@ -300,15 +302,16 @@ func (m *migration) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.noteStaleFile(to)
 	return m.report(ctx, to)
 }
 
-// noteStaleFile is for the scripts on a node that rely on etcd's file.
+// noteStaleFile is for the scripts on a node that rely on etcd's file. It must come before the migration, because an
+// init container may act on the missing file at the Pod's next start.
 func (m *migration) noteStaleFile(to target) {
 	if to.kind == datadir.Keelson && fileutil.Exist(to.Backend()) {
-		_, _ = fmt.Fprintf(m.Err, "note: etcd's store %s is no longer updated, and keelson will rename it. "+
-			"If a cron job or an init container uses that file, see docs/migrate.md#what-else-knows-etcd\n", to.Backend())
+		m.Warn(fmt.Sprintf("keelson renames etcd's store %s as soon as it runs. A cron job that copies that file will fail, "+
+			"and an init container that checks for it may remove the member from the cluster. "+
+			"See docs/migrate.md#what-else-knows-etcd", to.Backend()))
 	}
 }
 

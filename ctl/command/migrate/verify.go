@@ -151,10 +151,10 @@ func (s *side) open(ctx context.Context, t target, tempDir string, current bool)
 		return fmt.Errorf("the data directory %s contains no keelson store, or its keelson store is older than its etcd store. "+
 			"Run 'keelsonctl migrate run' first", t.Data)
 	}
-	s.path = t.Backend()
+	s.path = t.FindBackend()
 	if _, err := os.Stat(s.path); err != nil {
-		return fmt.Errorf("cannot find etcd's store: %w. The file may have a new name, "+
-			"because keelson renames it some time after a migration", err)
+		return fmt.Errorf("cannot find etcd's store: %w. Pass a data directory that etcd has used, "+
+			"and on which 'keelsonctl migrate finish' has not run", err)
 	}
 	content, err := boltfile.Inspect(s.path)
 	s.revision = content.Revision
