@@ -66,7 +66,7 @@ func TestCrashDuringCheckpoint(t *testing.T) {
 			}
 			continue
 		}
-		if code, _, errs := run(t, "migrate", command, "--from", s.DataDir()); code != 0 {
+		if code, _, errs := run(t, "migrate", command, "--from", s.DataDir(), "--etcd-version=3.7"); code != 0 {
 			t.Errorf("%s: exit code %d: %s", command, code, errs)
 		}
 	}

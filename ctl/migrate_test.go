@@ -37,20 +37,20 @@ func TestMigrate(t *testing.T) {
 		{"plan --from " + dir, 1, "", "Stop the server that uses the data directory"},
 		{"run --from " + missing, 1, "", "holds no member"},
 		{"stop", 0, "", ""},
-		{"plan --from " + dir + " --to etcd:" + dir, 0, "move keelson's store to", ""},
+		{"plan --etcd-version 3.7 --from " + dir + " --to etcd:" + dir, 0, "move keelson's store to", ""},
 		{"plan --etcd-version newest --from " + dir, 1, "", "is not a minor version such as 3.6"},
-		{"undo --dry-run -o json --from " + dir, 0, `"revision": 2`, ""},
+		{"undo --etcd-version 3.7 --dry-run -o json --from " + dir, 0, `"revision": 2`, ""},
 		{"run --from " + dir, 0, "keelson", ""}, // as after a killed run
 		{"run --from " + dir + " --to " + copied, 1, "", "already belongs to keelson"},
 		{"verify --from " + dir, 2, "", "cannot find etcd's store"},
 		{"verify --idle 1s --from " + dir, 1, "", "unknown flag: --idle"},
 		{"verify --help", 0, "Data directory of the copy", ""},
-		{"run --from " + dir + " --to etcd:" + copied, 0, copied, ""},
-		{"run --from " + dir + " --to etcd:" + copied, 0, copied, ""}, // as after a killed run
+		{"run --etcd-version 3.7 --from " + dir + " --to etcd:" + copied, 0, copied, ""},
+		{"run --etcd-version 3.7 --from " + dir + " --to etcd:" + copied, 0, copied, ""}, // as after a killed run
 		{"run --etcd-version 3.6 --from " + dir + " --to etcd:" + copied, 1, "", "the directory is not empty"},
 		{"verify --from " + dir + " --to etcd:" + copied, 0, "COMPARED AT", ""},
 		{"finish -o json --from " + dir, 0, `"freedBytes": 0`, ""},
-		{"undo --from " + dir, 0, "etcd", "etcd can start on " + dir + " now"},
+		{"undo --etcd-version 3.7 --from " + dir, 0, "etcd", "etcd can start on " + dir + " now"},
 		{"finish --from " + dir, 1, "", "no keelson store"},
 	} {
 		if step.args == "stop" {
@@ -120,7 +120,7 @@ func TestPlannedSpace(t *testing.T) {
 		t.Errorf("a copy of %d bytes needs %d", p.From.StoreBytes, p.NeededBytes)
 	}
 	s.Stop()
-	if p := planned("--from", s.DataDir(), "--to", "etcd:"+s.DataDir()); p.NeededBytes != p.From.StoreBytes+boltfile.SpareBytes {
+	if p := planned("--from", s.DataDir(), "--to", "etcd:"+s.DataDir(), "--etcd-version=3.7"); p.NeededBytes != p.From.StoreBytes+boltfile.SpareBytes {
 		t.Errorf("the way back of %d bytes needs %d", p.From.StoreBytes, p.NeededBytes)
 	}
 }

@@ -33,7 +33,7 @@ func useOlderDirectory(t *testing.T, dir string) {
 	t.Helper()
 	for args, code := range map[string]int{
 		"history secret/b -n a --data-dir=": 1, "migrate plan --from=": 0,
-		"migrate verify --to=" + dir + " --from=": 0, "migrate run --to=etcd:" + t.TempDir() + " --from=": 0,
+		"migrate verify --to=" + dir + " --from=": 0, "migrate run --etcd-version=3.7 --to=etcd:" + t.TempDir() + " --from=": 0,
 	} {
 		if got, out, errs := run(t, strings.Fields(args+dir)...); got != code || strings.Contains(errs, "release") {
 			t.Errorf("%s: exit code %d\n%s%s", args, got, out, errs)

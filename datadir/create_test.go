@@ -22,7 +22,7 @@ func TestCreateLeavesNothing(t *testing.T) {
 	s := harness.Start(t, harness.Keelson, harness.Options{})
 	s.Stop()
 	from := New(s.DataDir(), "")
-	m, err := from.openLeaving(context.Background(), from.StoreOptions(clockwork.NewRealClock(), nil), "", zap.NewNop())
+	m, err := from.openLeaving(context.Background(), from.StoreOptions(clockwork.NewRealClock(), nil), "3.7", zap.NewNop())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func copyToEtcd(t *testing.T, from, to Dir) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(s.CopyToEtcd(t.Context(), to, "", zap.NewNop()), s.Close())
+	return errors.Join(s.CopyToEtcd(t.Context(), to, "3.7", zap.NewNop()), s.Close())
 }
 
 func createAfterKill(t *testing.T, to Dir, create func() error) {

@@ -22,12 +22,12 @@ import (
 // TestGiveBackRefuses checks that a refused call changes nothing, and that the member can go back to etcd afterwards.
 func TestGiveBackRefuses(t *testing.T) {
 	ctx, log := t.Context(), zap.NewNop()
-	if err := New(t.TempDir(), "").GiveBack(ctx, "", log); !errors.Is(err, ErrNoStore) {
+	if err := New(t.TempDir(), "").GiveBack(ctx, "3.7", log); !errors.Is(err, ErrNoStore) {
 		t.Errorf("an empty directory: %v", err)
 	}
 	s := harness.Start(t, harness.Keelson, harness.Options{})
 	d := New(s.DataDir(), "")
-	if err := d.GiveBack(ctx, "", log); !errors.Is(err, disk.ErrHeld) {
+	if err := d.GiveBack(ctx, "3.7", log); !errors.Is(err, disk.ErrHeld) {
 		t.Errorf("a running keelson: %v", err)
 	}
 	s.Stop()
@@ -50,7 +50,7 @@ func TestGiveBackRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := d.GiveBack(ctx, "", log); !errors.Is(err, sqldb.ErrCorrupt) {
+	if err := d.GiveBack(ctx, "3.7", log); !errors.Is(err, sqldb.ErrCorrupt) {
 		t.Errorf("a damaged store: %v", err)
 	}
 	if err := os.WriteFile(d.Store(), whole, 0o600); err != nil {
@@ -60,7 +60,7 @@ func TestGiveBackRefuses(t *testing.T) {
 		t.Errorf("etcd's store after refusals: %v", err)
 	}
 	for range 2 {
-		if err := d.GiveBack(ctx, "", log); err != nil {
+		if err := d.GiveBack(ctx, "3.7", log); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -73,7 +73,7 @@ func TestGiveBackRefuses(t *testing.T) {
 	if err := os.Remove(d.KeptStore()); err != nil { // as in the directory of an etcd that keelson has a copy of
 		t.Fatal(err)
 	}
-	if err := d.GiveBack(ctx, "", log); !errors.Is(err, ErrNoStore) {
+	if err := d.GiveBack(ctx, "3.7", log); !errors.Is(err, ErrNoStore) {
 		t.Errorf("a directory that was never keelson's: %v", err)
 	}
 }
@@ -104,7 +104,7 @@ func TestGiveBackAgain(t *testing.T) {
 	}
 	giveBack := func() {
 		t.Helper()
-		if err := d.GiveBack(t.Context(), "", zap.NewNop()); err != nil {
+		if err := d.GiveBack(t.Context(), "3.7", zap.NewNop()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -138,7 +138,7 @@ func TestGiveBackAgain(t *testing.T) {
 	if _, err := d.Finish(t.Context()); !errors.Is(err, disk.ErrHeld) {
 		t.Errorf("removal of a store during a GiveBack: %v", err)
 	}
-	if err := d.GiveBack(t.Context(), "", zap.NewNop()); !errors.Is(err, disk.ErrHeld) {
+	if err := d.GiveBack(t.Context(), "3.7", zap.NewNop()); !errors.Is(err, disk.ErrHeld) {
 		t.Errorf("a second GiveBack: %v", err)
 	}
 	if err := d.TakeOver(t.Context(), clockwork.NewRealClock(), zap.NewNop()); !errors.Is(err, disk.ErrHeld) {

@@ -27,6 +27,9 @@ var (
 	ErrVersion = errors.New("the member cannot be rolled back to this etcd version")
 )
 
+var errNoVersion = errors.New("--etcd-version is missing, and etcd 3.6 and 3.5 would reject this store, because its cluster version is 3.7. " +
+	"Run the command again with the version of the etcd that you will start: --etcd-version 3.7, --etcd-version 3.6 or --etcd-version 3.5")
+
 // leaving is a keelson member on its way to etcd: its store, and the log from there on.
 type leaving struct {
 	db      *sqldb.DB
@@ -62,6 +65,9 @@ func (d Dir) openLeaving(ctx context.Context, store sqldb.Options, version strin
 	}
 	if err = m.readLog(d); err != nil {
 		return m, err
+	}
+	if version == "" {
+		return m, checkWithoutVersion(&m.content.State, m.entries)
 	}
 	return m, checkEntries(m.entries, version)
 }
@@ -120,6 +126,31 @@ func (s *Stopped) CheckVersion(version string) error {
 		return err
 	}
 	return checkEntries(s.Entries, version)
+}
+
+// CheckWithoutVersion returns the error that GiveBack would have for an empty version.
+func (s *Stopped) CheckWithoutVersion() error {
+	if s.Kind != Keelson {
+		return nil // there is nothing to convert
+	}
+	return checkWithoutVersion(&s.State, s.Entries)
+}
+
+// lastOlderEtcd is the newest minor version of etcd that is older than keelson's own.
+const lastOlderEtcd = "3.6"
+
+// checkWithoutVersion returns an error unless the files tell which etcd is meant. A cluster version below keelson's own
+// does, because only an etcd member or "etcdctl downgrade enable" sets one. A restored store has no cluster version
+// yet, and suits every etcd.
+func checkWithoutVersion(state *sqldb.State, entries []*raftpb.Entry) error {
+	isOwn, err := isLater(state.Settings[sqldb.SettingClusterVersion].Text, lastOlderEtcd)
+	if err != nil {
+		return err
+	}
+	if isOwn || checkEntries(entries, lastOlderEtcd) != nil {
+		return errNoVersion
+	}
+	return nil
 }
 
 // needsDowngrade says whether the cluster's version is later than that of an etcd. Other members would have to agree on

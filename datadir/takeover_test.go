@@ -59,7 +59,7 @@ func TestTakeOverDuringRestore(t *testing.T) {
 	s.Stop()
 	d := New(s.DataDir(), "")
 	steps := []func() error{
-		func() error { return d.GiveBack(t.Context(), "", zap.NewNop()) },
+		func() error { return d.GiveBack(t.Context(), "3.7", zap.NewNop()) },
 		func() error { return os.Rename(d.KeptStore(), d.Store()) },
 	}
 	for _, step := range steps {
@@ -83,7 +83,7 @@ func TestTakeOverDuringRestore(t *testing.T) {
 	}
 	received := d.received(index)
 	harness.WriteFile(t, received, store)
-	if err := d.GiveBack(t.Context(), "", zap.NewNop()); err == nil || !strings.Contains(err.Error(), "start keelson on the data directory") {
+	if err := d.GiveBack(t.Context(), "3.7", zap.NewNop()); err == nil || !strings.Contains(err.Error(), "start keelson on the data directory") {
 		t.Errorf("an etcd gets a store that lacks the received snapshot: %v", err)
 	}
 	for _, step := range []struct {
@@ -106,7 +106,7 @@ func TestTakeOverDuringRestore(t *testing.T) {
 // openToWrite opens the store and the log of a member that does not run.
 func openToWrite(t *testing.T, d Dir) (*leaving, *disk.WAL) {
 	t.Helper()
-	m, err := d.openLeaving(t.Context(), d.StoreOptions(clockwork.NewRealClock(), nil), "", zap.NewNop())
+	m, err := d.openLeaving(t.Context(), d.StoreOptions(clockwork.NewRealClock(), nil), "3.7", zap.NewNop())
 	if err != nil {
 		t.Fatal(err)
 	}

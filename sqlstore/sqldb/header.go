@@ -71,7 +71,8 @@ func checkHeader(f io.ReaderAt, path string) error {
 func checkVersion(path string, version int64) error {
 	if version > SchemaVersion {
 		return fileError(path, "open", fmt.Errorf("%w (schema version %d, supported up to %d). Use the newer keelson, or roll back its "+
-			"upgrade by running its 'keelsonctl migrate undo'. If no newer keelson has run here, the file's header is corrupt",
+			"upgrade by running its 'keelsonctl migrate undo --etcd-version 3.7'. "+
+			"If no newer keelson has run here, the file's header is corrupt",
 			ErrNewerSchema, version, SchemaVersion))
 	}
 	if version < 1 {

@@ -38,5 +38,5 @@ func TestFileSystemWithoutSizes(t *testing.T) {
 	keelsonctl("snapshot", "save", "--endpoints", server.Endpoint(), place)
 	server.Stop()
 	keelsonctl("snapshot", "restore", filepath.Join(place, "latest"), "--data-dir", filepath.Join(dir, "restored"))
-	keelsonctl("migrate", "run", "--from", server.DataDir(), "--to", "etcd:"+filepath.Join(dir, "etcd"))
+	keelsonctl("migrate", "run", "--from", server.DataDir(), "--to", "etcd:"+filepath.Join(dir, "etcd"), "--etcd-version=3.7")
 }

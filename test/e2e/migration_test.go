@@ -52,7 +52,7 @@ func testMigration(t *testing.T, members int, etcd, keelson, ctl string) {
 	for _, m := range cluster.Store().Members() {
 		writer.during(t, m.Name()+" from keelson to etcd", func() {
 			check(t, m.Stop(t.Context()))
-			keelsonctl(t, ctl, "migrate", "undo", "--from", m.DataDir())
+			keelsonctl(t, ctl, "migrate", "undo", "--from", m.DataDir(), "--etcd-version=3.7")
 			m.Become(controlplane.StoreEtcd, etcd)
 			check(t, m.Start(t.Context()))
 		})

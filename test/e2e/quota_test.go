@@ -106,7 +106,7 @@ func TestQuota(t *testing.T) {
 		})
 		etcd := build(o.T, env.builder.Etcd)
 		check(o.T, member.Stop(o.Context()))
-		keelsonctl(o.T, o.ctl, "migrate", "undo", "--from", member.DataDir())
+		keelsonctl(o.T, o.ctl, "migrate", "undo", "--from", member.DataDir(), "--etcd-version=3.7")
 		member.Become(controlplane.StoreEtcd, etcd)
 		check(o.T, member.Start(o.Context()))
 		eventually(o.T, "a write to etcd", func() error {

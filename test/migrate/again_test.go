@@ -43,7 +43,9 @@ func TestEtcdAgain(t *testing.T) {
 // etcd had, and none of its own older history of objects.
 func TestBackAndForth(t *testing.T) {
 	t.Parallel()
-	undo := func(t *testing.T, d datadir.Dir) { keelsonctl(t.Context(), t, "migrate", "undo", "--from="+d.Data) }
+	undo := func(t *testing.T, d datadir.Dir) {
+		keelsonctl(t.Context(), t, "migrate", "undo", "--from="+d.Data, "--etcd-version=3.7")
+	}
 	for name, test := range map[string]struct {
 		back, again func(t *testing.T, d datadir.Dir)
 	}{

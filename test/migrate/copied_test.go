@@ -52,7 +52,8 @@ func TestCopyWithLogFirst(t *testing.T) {
 		t.Errorf("the store by its name lacks a write:\n%s", out)
 	}
 	for _, command := range []string{"plan", "run"} {
-		if out, code := try(t, "migrate", command, "--from", copied.Data, "--to", "etcd:"+filepath.Join(t.TempDir(), "etcd")); code != 0 {
+		to := "--to=etcd:" + filepath.Join(t.TempDir(), "etcd")
+		if out, code := try(t, "migrate", command, "--from", copied.Data, to, "--etcd-version=3.7"); code != 0 {
 			t.Errorf("%s: exit code %d\n%s", command, code, out)
 		}
 	}

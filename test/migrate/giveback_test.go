@@ -14,8 +14,11 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/membershippb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/test/harness"
 )
 
@@ -50,7 +53,7 @@ func TestGiveBack(t *testing.T) {
 		args []string
 		end  func(*harness.Server)
 	}{
-		{harness.Etcd, nil, (*harness.Server).Kill},
+		{harness.Etcd, []string{"--etcd-version=3.7"}, (*harness.Server).Kill},
 		{harness.Etcd36, []string{"--etcd-version=3.6"}, (*harness.Server).Stop},
 		{harness.Etcd35, []string{"--etcd-version=3.5"}, (*harness.Server).Stop},
 	} {
@@ -75,6 +78,48 @@ func TestGiveBack(t *testing.T) {
 
 			wantCopy(ctx, t, to.kind, s.Name(), copied, want)
 		})
+	}
+}
+
+// TestUndoNeedsVersion omits --etcd-version. Nothing tells which etcd will start, so nothing may be converted.
+func TestUndoNeedsVersion(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Keelson, harness.Options{})
+	put(t, s, 1, 10)
+	s.Stop()
+	d := datadir.New(s.DataDir(), "")
+	copied := datadir.New(t.TempDir(), "")
+	to := "--to=etcd:" + copied.Data
+	for _, args := range [][]string{{"undo"}, {"undo", "--dry-run"}, {"run", to}, {"plan", to}} {
+		out, code := try(t, slices.Concat([]string{"migrate"}, args, []string{"--from=" + d.Data})...)
+		if code != 1 || !strings.Contains(out, "--etcd-version 3.6") {
+			t.Errorf("%v: exit code %d\n%s", args, code, out)
+		}
+	}
+	if exists(t, d.Backend()) || exists(t, copied.Backend()) {
+		t.Error("a store was written for etcd")
+	}
+}
+
+// TestUndoWithoutVersion rolls back a store whose cluster version is still that of its etcd. Once the WAL raises that
+// version, the store no longer tells which etcd is meant.
+func TestUndoWithoutVersion(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Etcd36, harness.Options{})
+	put(t, s, 1, 10)
+	s.Stop()
+	from := "--from=" + s.DataDir()
+	keelsonctl(t.Context(), t, "migrate", "run", from)
+	keelsonctl(t.Context(), t, "migrate", "undo", from)
+	s.Restart()
+	put(t, s, 1, 20)
+	s.Stop()
+
+	keelsonctl(t.Context(), t, "migrate", "run", from)
+	raise := &pb.InternalRaftRequest{ClusterVersionSet: &membershippb.ClusterVersionSetRequest{Ver: "3.7.0"}}
+	appendEntry(t, datadir.New(s.DataDir(), ""), raise, nil)
+	if out, code := try(t, "migrate", "undo", from); code != 1 || !strings.Contains(out, "--etcd-version is missing") {
+		t.Errorf("exit code %d\n%s", code, out)
 	}
 }
 
@@ -116,8 +161,11 @@ func TestGiveBackMembers(t *testing.T) {
 			t.Parallel()
 			ctx := limited(t)
 			members := harness.StartMembers(t, harness.Keelson, 3, harness.Options{}, nil)
+			undo := []string{"migrate", "undo"}
 			if kind == harness.Etcd36 {
-				downgrade(ctx, t, members[0])
+				downgrade(ctx, t, members[0]) // which tells the version
+			} else {
+				undo = append(undo, "--etcd-version=3.7")
 			}
 			written := 0
 			write := func(s *harness.Server) {
@@ -131,7 +179,7 @@ func TestGiveBackMembers(t *testing.T) {
 				write(s)
 				s.Stop()
 				write(members[(i+1)%3])
-				keelsonctl(ctx, t, "migrate", "undo", "--from="+s.DataDir())
+				keelsonctl(ctx, t, append(undo, "--from="+s.DataDir())...)
 				s.Become(kind).Restart()
 				write(s)
 			}
@@ -175,7 +223,7 @@ func TestGiveBackKilled(t *testing.T) {
 	for round := 0; ; round++ {
 		moment := rand.N(longest)
 		killed, stop := context.WithTimeout(ctx, moment)
-		output, err := exec.CommandContext(killed, bin, "migrate", "undo", "--from="+s.DataDir()).CombinedOutput()
+		output, err := exec.CommandContext(killed, bin, "migrate", "undo", "--from="+s.DataDir(), "--etcd-version=3.7").CombinedOutput()
 		stop()
 		if err == nil || errors.Is(err, context.DeadlineExceeded) && len(output) > 0 { // the moment came after its end
 			t.Logf("round %d finished", round)

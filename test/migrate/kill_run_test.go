@@ -119,6 +119,7 @@ func (m *migration) prepare(t *testing.T, separateLog bool) (dir string, args []
 	to := data
 	if m.to == harness.Etcd {
 		to = "etcd:" + data
+		args = append(args, "--etcd-version=3.7")
 	}
 	return dir, append([]string{"migrate", "run", "--idle=1ms", "--from=" + from, "--to=" + to}, args...)
 }

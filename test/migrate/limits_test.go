@@ -145,7 +145,8 @@ type undoPlan struct {
 func planUndo(t *testing.T, dir string) (plan undoPlan) {
 	t.Helper()
 	// The command also fails if this machine lacks the space, but prints the plan first.
-	out, failed := exec.CommandContext(t.Context(), harness.Build(t, harness.Keelsonctl), "migrate", "undo", "--from="+dir, "--dry-run", "-o=json").Output()
+	args := []string{"migrate", "undo", "--from=" + dir, "--etcd-version=3.7", "--dry-run", "-o=json"}
+	out, failed := exec.CommandContext(t.Context(), harness.Build(t, harness.Keelsonctl), args...).Output()
 	if err := json.Unmarshal(out, &plan); err != nil {
 		t.Fatalf("%v\n%s", errors.Join(failed, err), out)
 	}
@@ -160,7 +161,7 @@ func TestUndoOfSharedValues(t *testing.T) {
 	s.PutSimilar(t, 300, 10_000)
 	s.Stop()
 	plan := planUndo(t, s.DataDir())
-	keelsonctl(t.Context(), t, "migrate", "undo", "--from="+s.DataDir())
+	keelsonctl(t.Context(), t, "migrate", "undo", "--from="+s.DataDir(), "--etcd-version=3.7")
 	file, err := os.Stat(datadir.New(s.DataDir(), "").Backend())
 	if err != nil {
 		t.Fatal(err)

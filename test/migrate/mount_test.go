@@ -76,7 +76,8 @@ func TestGiveBackMountedStore(t *testing.T) {
 	s := harness.Start(t, harness.Keelson, harness.Options{Name: "m1"})
 	put(t, s, 3, 10)
 	s.Stop()
-	if output, code := runMounted(t, datadir.New(s.DataDir(), "").Snap(), "rw", "migrate", "undo", "--from="+s.DataDir()); code != 0 {
+	snap := datadir.New(s.DataDir(), "").Snap()
+	if output, code := runMounted(t, snap, "rw", "migrate", "undo", "--from="+s.DataDir(), "--etcd-version=3.7"); code != 0 {
 		t.Fatalf("exit code %d\n%s", code, output)
 	}
 	s.Become(harness.Etcd).Restart()

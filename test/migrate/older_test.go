@@ -38,7 +38,7 @@ func TestGiveBackOlderStore(t *testing.T) {
 				ctx := limited(t)
 				recording := harness.Recording(t, commit)
 				dir := filepath.Join(recording, end)
-				keelsonctl(ctx, t, "migrate", "undo", "--from="+dir)
+				keelsonctl(ctx, t, "migrate", "undo", "--from="+dir, "--etcd-version=3.7")
 
 				etcd := harness.Start(t, harness.Etcd, harness.Options{DataDir: dir})
 				if diff := cmp.Diff(recordedContent(t, recording, end), keysAndHash(ctx, t, etcd)); diff != "" {
@@ -97,10 +97,10 @@ func TestBackToOlderKeelson(t *testing.T) {
 	s.Run()
 	<-s.Exited()
 	s.Expect(1)
-	if !strings.Contains(s.Log(), "roll back its upgrade by running its 'keelsonctl migrate undo'") {
+	if !strings.Contains(s.Log(), "roll back its upgrade by running its 'keelsonctl migrate undo --etcd-version 3.7'") {
 		t.Errorf("the older keelson does not name the way back:\n%s", s.Log())
 	}
-	undo := exec.CommandContext(t.Context(), newer, "migrate", "undo", "--from="+s.DataDir())
+	undo := exec.CommandContext(t.Context(), newer, "migrate", "undo", "--from="+s.DataDir(), "--etcd-version=3.7")
 	if output, err := undo.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}

@@ -42,7 +42,7 @@ func TestOwner(t *testing.T) {
 		}
 	}
 
-	for _, args := range [][]string{{"run"}, {"verify"}, {"undo"}, {"run", "--to=" + copied}} {
+	for _, args := range [][]string{{"run"}, {"verify"}, {"undo", "--etcd-version=3.7"}, {"run", "--to=" + copied}} {
 		keelsonctl(ctx, t, append([]string{"migrate"}, append(args, "--from="+s.DataDir(), "--wal-dir="+wal)...)...)
 		for _, dir := range []string{s.DataDir(), wal, copied} {
 			eachFile(t, dir, func(path string, uid uint32) {

@@ -171,7 +171,7 @@ func TestReadersOnlyRead(t *testing.T) {
 				}...)
 			}
 			commands = append(commands, [][2]string{
-				{"migrate run --from=" + d.Data + " --to=" + copied, "can start"},
+				{"migrate run --etcd-version=3.7 --from=" + d.Data + " --to=" + copied, "can start"},
 				{"migrate verify --from=" + d.Data + " --to=" + copied, fmt.Sprintf("  %d  ", test.revision)},
 			}...)
 			before := marksOf(t, d.Data)

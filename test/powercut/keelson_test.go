@@ -147,7 +147,7 @@ func TestSpareIsRemoved(t *testing.T) {
 		"backups":   with("--snapshot-schedule=@every 1h", "--snapshot-dir="+t.TempDir()),
 		"rollback": func(t *testing.T, s *harness.Server) {
 			s.Stop()
-			succeeds(t, "migrate undo --from "+s.DataDir())
+			succeeds(t, "migrate undo --etcd-version 3.7 --from "+s.DataDir())
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

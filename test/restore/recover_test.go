@@ -216,7 +216,7 @@ func TestRecoverAndGrow(t *testing.T) {
 	}
 	wantRecover(t, "would become a single-node cluster", copies[0], "--dry-run")
 
-	mustCtl(t, "migrate", "undo", "--from", s.DataDir(), "--wal-dir", log)
+	mustCtl(t, "migrate", "undo", "--from", s.DataDir(), "--wal-dir", log, "--etcd-version=3.7")
 	s.WithArgs("--wal-dir=" + log).Become(harness.Etcd).Restart()
 	revision := wantKey(t, s, "kept")
 	s.Stop()

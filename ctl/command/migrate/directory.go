@@ -33,6 +33,7 @@ import (
 // directory is a source: the data directory of a member that does not run.
 type directory struct {
 	target
+	rollsBack   bool // describe must check that the member can go to etcd
 	etcdVersion string
 	tempDir     string
 	logger      *zap.Logger
@@ -103,6 +104,11 @@ func (d *directory) describe(ctx context.Context) (_ summary, err error) {
 	}
 	if err := found.CheckVersion(d.etcdVersion); err != nil {
 		return summary{}, fmt.Errorf("%s: %w", d.Data, err)
+	}
+	if d.rollsBack && d.etcdVersion == "" {
+		if err := found.CheckWithoutVersion(); err != nil {
+			return summary{}, err
+		}
 	}
 	s := summary{
 		Directory: d.Data, Server: found.Kind, ClusterVersion: found.ClusterVersion,

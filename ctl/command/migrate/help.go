@@ -86,8 +86,8 @@ directory of a stopped member. If the command is interrupted, run it again.`,
 	example: `  # Roll this machine's static Pod back to an etcd image
   keelsonctl migrate undo --restart --image IMAGE
 
-  # Convert the data directory of a stopped member for etcd
-  keelsonctl migrate undo --from /var/lib/etcd`,
+  # Convert the data directory of a stopped member for etcd 3.6
+  keelsonctl migrate undo --from /var/lib/etcd --etcd-version 3.6`,
 }
 
 var finishHelp = help{

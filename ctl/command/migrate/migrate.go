@@ -62,7 +62,10 @@ func (m *migration) source() (origin, error) {
 		}
 		return &liveCluster{Env: m.Env, endpoint: m.from, cluster: m.cluster, idle: m.idle}, nil
 	}
-	return &directory{target: parseTarget(m.from, m.walDir), etcdVersion: m.etcdVersion, tempDir: m.tempDir, logger: warnings(m.Env)}, nil
+	return &directory{
+		target: parseTarget(m.from, m.walDir), rollsBack: m.target().kind == datadir.Etcd, etcdVersion: m.etcdVersion,
+		tempDir: m.tempDir, logger: warnings(m.Env),
+	}, nil
 }
 
 // warnings returns a logger that prints warnings, such as that of a torn end of the WAL.
@@ -222,7 +225,7 @@ func (command subcommand) build(m *migration) *cobra.Command {
 	}
 	if command.rollsBack {
 		f.StringVar(&m.etcdVersion, "etcd-version", "", "Minor version of etcd to roll back to, such as 3.6. "+
-			"Default: the cluster version, or with --restart the version of the new etcd.")
+			"Required unless --restart detects it, the store was just restored, or the cluster version is below 3.7.")
 	}
 	if command.dry {
 		f.BoolVar(&m.dryRun, "dry-run", false, "Show what would happen, and change nothing.")
