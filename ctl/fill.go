@@ -67,6 +67,10 @@ func (s *supplier) supply(ctx context.Context, args []string) (_ []string, err e
 	s.env.Backups = s.lateLocation
 	s.env.FindMember = s.lateConnection
 	s.env.LocalWAL = s.filler.FindWAL
+	s.env.LocalSettings = func() *settings.Member {
+		s.filler.FindOrWarn()
+		return s.filler.Member
+	}
 	if err := s.readSettings(ctx, args); err != nil {
 		return nil, err
 	}

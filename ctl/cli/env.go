@@ -38,6 +38,8 @@ type Env struct {
 	FindMember func(context.Context)
 	// LocalWAL returns the WAL directory or the data directory in the settings of this machine's member.
 	LocalWAL func() (string, error)
+	// LocalSettings returns the settings of this machine's member, or nil. It is for a command that can do without.
+	LocalSettings func() *settings.Member
 
 	needs map[*cobra.Command]*Needs
 }

@@ -11,7 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -46,8 +46,8 @@ func killedKine(t *testing.T, key string) string {
 	return filepath.Join(killed, "state.db")
 }
 
-// TestLargeObject migrates an object that the default limit would not let anybody write again. The flag that plan and
-// run name must do.
+// TestLargeObject migrates an object that the default limit would not let anybody write again. Plan and run must refuse
+// that, as they refuse a quota that is too low, and the flag that they name must do.
 func TestLargeObject(t *testing.T) {
 	t.Parallel()
 	const key = "/registry/configmaps/default/large"
@@ -70,13 +70,13 @@ func TestLargeObject(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			to := t.TempDir()
-			flag := ""
 			args := append(source(t), "--to="+to)
-			for _, command := range []string{"plan", "run"} {
-				out := keelsonctl(t.Context(), t, append([]string{"migrate", command}, args...)...)
-				if flag = regexp.MustCompile(`--max-request-bytes=\d+`).FindString(out); flag == "" || strings.Contains(out, "can start") {
-					t.Fatalf("%s:\n%s", command, out)
-				}
+			wantHigherLimit(t, args, to, "--quota-backend-bytes=2147483648", "--max-request-bytes=4000000", "--quota-backend-bytes=1000000")
+			const flag = "--max-request-bytes=3145728"
+			wantHigherLimit(t, args, to, flag)
+			out := keelsonctl(t.Context(), t, slices.Concat([]string{"migrate", "run", flag, "--quota-backend-bytes=5000000"}, args)...)
+			if !strings.Contains(out, flag) || strings.Contains(out, "can start") {
+				t.Fatalf("run:\n%s", out)
 			}
 			s := harness.Start(t, harness.Keelson, harness.Options{DataDir: to, Args: []string{flag}})
 			if _, err := s.Client(t).Put(t.Context(), key, largeValue); err != nil {
@@ -84,6 +84,32 @@ func TestLargeObject(t *testing.T) {
 			}
 		})
 	}
+}
+
+// wantHigherLimit expects that plan and run name a flag, and leave the target empty.
+func wantHigherLimit(t *testing.T, args []string, to, want string, flags ...string) {
+	t.Helper()
+	for _, command := range []string{"plan", "run"} {
+		out, code := try(t, slices.Concat([]string{"migrate", command}, args, flags)...)
+		if code != 1 || !strings.Contains(out, "Set "+want) {
+			t.Fatalf("%s %v: exit code %d\n%s", command, flags, code, out)
+		}
+	}
+	if files, err := os.ReadDir(to); len(files) > 0 || err != nil {
+		t.Fatalf("the target has %v, %v", files, err)
+	}
+}
+
+// TestLimitsFromSettings imports into a member whose settings tell its limits.
+func TestLimitsFromSettings(t *testing.T) {
+	t.Parallel()
+	to := t.TempDir()
+	file := filepath.Join(t.TempDir(), "keelson")
+	args := []string{"--from=kine:" + killedKine(t, "large"), "--to=" + to, "--settings=" + file}
+	harness.WriteFile(t, file, []byte("ETCD_MAX_REQUEST_BYTES=3145728\nETCD_QUOTA_BACKEND_BYTES=1000000\n"))
+	wantHigherLimit(t, args, to, "--quota-backend-bytes=2147483648 in the settings of all members, such as "+file)
+	harness.WriteFile(t, file, []byte("ETCD_MAX_REQUEST_BYTES=3145728\nETCD_QUOTA_BACKEND_BYTES=-1\n"))
+	keelsonctl(t.Context(), t, append([]string{"migrate", "run"}, args...)...)
 }
 
 // TestKineBehindLink names kine's file by a link, beside which there is no -wal file.
@@ -97,14 +123,15 @@ func TestKineBehindLink(t *testing.T) {
 	}
 	before := marksOf(t, filepath.Dir(file))
 	where := []string{"--from=kine:" + link, "--to=" + to}
+	const limit = "--max-request-bytes=3145728"
 	var plan struct {
 		From struct{ Revision, StoreBytes int }
 	}
-	out, err := exec.CommandContext(t.Context(), harness.Build(t, harness.Keelsonctl), append([]string{"migrate", "plan", "-o=json"}, where...)...).Output()
+	out, err := exec.CommandContext(t.Context(), harness.Build(t, harness.Keelsonctl), append([]string{"migrate", "plan", "-o=json", limit}, where...)...).Output()
 	if err := errors.Join(err, json.Unmarshal(out, &plan)); err != nil || plan.From.Revision != 3 || plan.From.StoreBytes < len(largeValue) {
 		t.Errorf("the plan lacks the -wal file: %v\n%s", err, out)
 	}
-	keelsonctl(t.Context(), t, append([]string{"migrate", "run"}, where...)...)
+	keelsonctl(t.Context(), t, append([]string{"migrate", "run", limit}, where...)...)
 	verify := append([]string{"migrate", "verify"}, where...)
 	keelsonctl(t.Context(), t, verify...)
 	if diff := cmp.Diff(before, marksOf(t, filepath.Dir(file))); diff != "" {
@@ -190,4 +217,7 @@ func TestQuotaOfSharedValues(t *testing.T) {
 	if plan.From.Limits.QuotaBackendBytes < rows*size || plan.NeededBytes < rows*size || plan.From.StoreBytes > rows*size/20 {
 		t.Errorf("the plan for values of %d bytes is %+v", rows*size, plan)
 	}
+	to := t.TempDir()
+	args := []string{"--from=" + s.DataDir(), "--to=etcd:" + to, "--etcd-version=3.7"}
+	wantHigherLimit(t, args, to, fmt.Sprint("--quota-backend-bytes=", plan.From.Limits.QuotaBackendBytes))
 }

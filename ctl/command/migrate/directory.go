@@ -61,6 +61,8 @@ type summary struct {
 	LogBytes   int64    `json:"logBytes"`
 	// Limits are the values of two flags with which a server takes writes to this store.
 	Limits Limits `json:"limits"`
+	// Least are the values below which a server rejects writes from the start.
+	Least Limits `json:"-"`
 	// TemporaryBytes is the size of what the migration writes beside the new store, and removes.
 	TemporaryBytes int64 `json:"-"`
 	// EtcdBytes is the size of the rows in etcd's file. It may be many times StoreBytes, because etcd's values share no
@@ -130,6 +132,7 @@ func (d *directory) describe(ctx context.Context) (_ summary, err error) {
 		meter.Request(len(e.GetData()))
 	}
 	s.Limits, s.EtcdBytes = meter.Limits(s.StoreBytes+found.State.SavedBytes()), meter.EtcdBytes()
+	s.Least = meter.Least()
 	return s, err
 }
 

@@ -29,8 +29,9 @@ See docs/migrate.md.`,
 
 var planHelp = help{
 	short: "Show what a migration would do",
-	long: `The command describes the source, and checks that there is enough free space for the migration. It
-changes nothing. It accepts the same sources as "migrate run".`,
+	long: `The command describes the source, and checks that there is enough free space for the migration, and
+that a copy fits the limits of its member. It changes nothing. It accepts the same sources as
+"migrate run".`,
 	example: `  # Plan the migration of a stopped etcd
   keelsonctl migrate plan --from /var/lib/etcd
 

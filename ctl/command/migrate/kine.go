@@ -36,7 +36,7 @@ func (k *kineFile) describe(ctx context.Context) (summary, error) {
 	}
 	return summary{
 		Founds: true, Directory: k.path, Server: "kine", Revision: info.Revision, Leases: info.Leases, Alarms: []string{},
-		StoreBytes: info.Bytes, Limits: meter.Limits(info.Bytes),
+		StoreBytes: info.Bytes, Limits: meter.Limits(info.Bytes), Least: meter.Least(),
 	}, nil
 }
 

@@ -55,26 +55,36 @@ func (m *Meter) Request(bytes int) {
 // pages.
 func (m *Meter) EtcdBytes() int64 { return m.rows + m.rows/8 }
 
-// Limits are values that suffice for a store. None is below the default.
+// Limits are values of two flags of a server.
 type Limits struct {
 	QuotaBackendBytes int64 `json:"quotaBackendBytes"`
 	MaxRequestBytes   int64 `json:"maxRequestBytes"`
 }
 
 // Limits returns the values for the writes so far, in a store whose logical size is at least storeBytes. They leave
-// a quarter more than is needed today.
+// a quarter more than is needed today, and none is below the default.
 func (m *Meter) Limits(storeBytes int64) Limits {
 	l := Limits{defaults.QuotaBackendBytes, defaults.MaxRequestBytes}
 	store := max(m.rows+m.requests, storeBytes)
 	l.QuotaBackendBytes = max(l.QuotaBackendBytes, roundUpToMiB(store+max(store/4, spareBytes)))
+	if request := m.largest(); request > l.MaxRequestBytes {
+		l.MaxRequestBytes = roundUpToMiB(request + request/4)
+	}
+	return l
+}
+
+// Least returns what the writes so far take of each limit, without any margin.
+func (m *Meter) Least() Limits {
+	return Limits{QuotaBackendBytes: m.rows + m.requests, MaxRequestBytes: m.largest() - requestBytes}
+}
+
+// largest returns the size of the largest request or update.
+func (m *Meter) largest() int64 {
 	request := m.largestRequest
 	for _, update := range m.large {
 		request = max(request, update)
 	}
-	if request > l.MaxRequestBytes {
-		l.MaxRequestBytes = roundUpToMiB(request + request/4)
-	}
-	return l
+	return request
 }
 
 func roundUpToMiB(bytes int64) int64 { return (bytes + mib - 1) / mib * mib }

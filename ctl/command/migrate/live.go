@@ -64,13 +64,14 @@ func (l *liveCluster) describe(ctx context.Context) (summary, error) {
 		more = page.More
 	}
 	s.Limits = meter.Limits(s.StoreBytes)
+	s.Least.MaxRequestBytes = meter.Least().MaxRequestBytes
 	return s, nil
 }
 
 // measuredKeys is the size of a page of describe, as of kube-apiserver's own lists.
 const measuredKeys = 500
 
-// status is describe without Limits, for which all objects must be read.
+// status is describe without the limits for which all objects must be read.
 func (l *liveCluster) status(ctx context.Context) (summary, error) {
 	client, err := l.Connection.Connect(ctx, l.endpoint)
 	if err != nil {
@@ -101,6 +102,8 @@ func (l *liveCluster) status(ctx context.Context) (summary, error) {
 		MemberID: types.ID(status.Header.MemberId).String(), ClusterID: types.ID(status.Header.ClusterId).String(),
 		Members: len(members.Members), Leases: len(leases.Leases), Alarms: []string{}, StoreBytes: status.DbSize,
 		TemporaryBytes: status.DbSize, // the snapshot
+		// The copy also gets the old versions, which a list of the keys does not show.
+		Least: Limits{QuotaBackendBytes: status.DbSizeInUse},
 	}, nil
 }
 

@@ -35,6 +35,7 @@ type migration struct {
 	tempDir          string
 	dryRun           bool
 	cluster          newcluster.Cluster
+	limits           Limits // 0: the flag was not passed
 	idle             time.Duration
 	restart          bool
 	program          host.Program
@@ -220,6 +221,7 @@ func (command subcommand) build(m *migration) *cobra.Command {
 	}
 	if command.bootstraps {
 		m.cluster.AddFlags(f)
+		m.addLimitFlags(f)
 		f.DurationVar(&m.idle, "idle", 10*time.Second, "The copy of a running cluster is complete when the cluster has had no write "+
 			"for this long.")
 	}
@@ -285,7 +287,7 @@ func (m *migration) plan(ctx context.Context) error {
 		return err
 	}
 	m.noteStaleFile(m.target())
-	return errors.Join(m.Print(p, p.table()), p.checkSpace())
+	return errors.Join(m.Print(p, p.table()), p.checkSpace(), m.checkFit(s))
 }
 
 func (m *migration) run(ctx context.Context) error {
@@ -294,6 +296,9 @@ func (m *migration) run(ctx context.Context) error {
 	}
 	from, err := m.source()
 	if err != nil {
+		return err
+	}
+	if err := m.measureFit(ctx, from); err != nil {
 		return err
 	}
 	to := m.target()
