@@ -22,7 +22,8 @@
 //
 // The versions are deleted:
 //   - from the oldest on, during each compaction, as far as Retention says (prune.go). If the history is full, a
-//     resource that takes more than half of it loses its versions first (ledger.go);
+//     resource that takes more than half of it loses its versions first (ledger.go). A jump of the clock ages them only
+//     a little (jump.go);
 //   - all of Secrets, at a start with a Retention that keeps none of them;
 //   - all at once if the disk is almost full (GiveWay; package space has the thresholds);
 //   - all at once if the file is damaged, is that of another store, or is ahead of a store that was restored;

@@ -71,7 +71,7 @@ func (r *Run) beginExpiry(ctx context.Context, tx *sql.Tx) (err error) {
 	if r.expiry, err = r.s.newExpiry(ctx, tx); err != nil {
 		return err
 	}
-	if err := r.expiry.chooseOld(ctx, tx, r.s.opts.Clock.Now()); err != nil {
+	if err := r.expiry.chooseOld(ctx, tx, r.began); err != nil {
 		return err
 	}
 	if c, ok := r.expiry.kept.earlyCut(r.s.opts.Retention.Bytes); ok && c.revision < r.revision {
@@ -83,9 +83,8 @@ func (r *Run) beginExpiry(ctx context.Context, tx *sql.Tx) (err error) {
 // prune deletes what the run has chosen, and whatever else is too old or does not fit.
 func (r *Run) prune(ctx context.Context) {
 	s := r.s
-	now := s.opts.Clock.Now()
 	pruned := s.expire(ctx, r.expiry, func(tx *sql.Tx, e *expiry) error {
-		if err := e.chooseOld(ctx, tx, now); err != nil {
+		if err := e.chooseOld(ctx, tx, r.began); err != nil {
 			return err
 		}
 		_, err := e.chooseExcess(ctx, tx)
@@ -94,9 +93,15 @@ func (r *Run) prune(ctx context.Context) {
 	if !pruned {
 		return
 	}
-	s.write(ctx, "delete empty runs", func(tx *sql.Tx) error {
-		_, err := tx.ExecContext(ctx, "DELETE FROM run WHERE id NOT IN (SELECT run FROM block)")
-		return errors.Join(err, pruneTimeBounds(ctx, tx, now.Add(-s.opts.Retention.longest()).Unix()))
+	// Runs without blocks stay while they are young, because they record that time has passed.
+	s.write(ctx, "delete old runs", func(tx *sql.Tx) error {
+		longest := s.opts.Retention.longest()
+		last, err := lastOld(ctx, tx, "run", r.began, longest)
+		if err != nil {
+			return err
+		}
+		_, err = tx.ExecContext(ctx, "DELETE FROM run WHERE revision <= ? AND id NOT IN (SELECT run FROM block)", last)
+		return errors.Join(err, pruneTimeBounds(ctx, tx, r.began.Add(-longest).Unix(), last))
 	})
 }
 
@@ -154,11 +159,14 @@ func readLastPages(ctx context.Context, tx *sql.Tx) error {
 	return err
 }
 
+// runsWithBlocks leaves out the empty runs, so that the history is not said to begin later than it does.
+const runsWithBlocks = "(SELECT revision, time FROM run WHERE EXISTS (SELECT 1 FROM block WHERE block.run = run.id))"
+
 // chooseOld chooses the blocks that are older than the age of their resource, and deletes the old stubs.
 func (e *expiry) chooseOld(ctx context.Context, tx *sql.Tx, now time.Time) error {
 	retention := &e.s.opts.Retention
 	for _, resource := range e.kept.resources() {
-		table, age := "run", retention.Of(resource)
+		table, age := runsWithBlocks, retention.Of(resource)
 		if resource == stubs {
 			table, age = "stub_run", retention.Age
 		}

@@ -9,6 +9,7 @@ import (
 	"database/sql"
 	"errors"
 	"slices"
+	"time"
 )
 
 // Run takes the versions that one compaction removes. It is used by one goroutine.
@@ -16,11 +17,14 @@ type Run struct {
 	s        *Store
 	revision int64
 	previous int64 // revision of the compaction before
-	id       int64 // 0 until the first block
+	id       int64 // 0 until the first write
 	packer   *packer
 	expiry   *expiry         // nil before the first write, and after a write has failed
 	left     map[string]bool // resources whose versions are not kept; "" stands for all from now on
 	recorded int             // how many of them are in the file
+
+	began   time.Time     // the only time that the run uses, because the clock may jump during the run
+	elapsed time.Duration // for which the member has run since Store.lastRun
 
 	open       block
 	blocks     []block   // complete, and not written yet
@@ -52,7 +56,10 @@ func (s *Store) Begin(revision int64) *Run {
 	if !keeps {
 		return nil
 	}
-	return &Run{s: s, revision: revision, previous: previous, packer: newPacker(), left: map[string]bool{}, timeBounds: newTimeBounds()}
+	return &Run{
+		s: s, revision: revision, previous: previous, packer: newPacker(), left: map[string]bool{}, timeBounds: newTimeBounds(),
+		began: s.opts.Clock.Now(), elapsed: s.opts.Clock.Since(s.lastRun),
+	}
 }
 
 // Resource returns the resource of a key whose versions are kept, and "" for other keys.
@@ -136,7 +143,7 @@ func (r *Run) Flush(ctx context.Context) {
 // were deleted with the file.
 func (r *Run) write(ctx context.Context) {
 	if !r.left[""] {
-		if !r.s.write(ctx, "add versions", func(tx *sql.Tx) error { return r.insert(ctx, tx) }) {
+		if !r.transact(ctx, "add versions", func(tx *sql.Tx) error { return r.insert(ctx, tx) }) {
 			r.GiveUp()
 			r.expiry = nil
 		}
@@ -146,24 +153,37 @@ func (r *Run) write(ctx context.Context) {
 	r.timeBounds = newTimeBounds()
 }
 
+// transact is Store.write for a transaction that needs the run's row. The first one adds that row.
+func (r *Run) transact(ctx context.Context, what string, fn func(tx *sql.Tx) error) bool {
+	if r.id != 0 {
+		return r.s.write(ctx, what, fn)
+	}
+	ok := r.s.write(ctx, what, func(tx *sql.Tx) error {
+		if err := r.followJump(ctx, tx); err != nil {
+			return err
+		}
+		row := tx.QueryRowContext(ctx, "INSERT INTO run (revision, time) VALUES (?, ?) RETURNING id", r.revision, r.began.Unix())
+		if err := row.Scan(&r.id); err != nil {
+			return err
+		}
+		return fn(tx)
+	})
+	if ok {
+		r.s.lastRun = r.began
+	} else {
+		r.id = 0
+	}
+	return ok
+}
+
 // insert is the transaction of write.
 func (r *Run) insert(ctx context.Context, tx *sql.Tx) error {
-	if r.id != 0 {
-		var deleted bool
-		err := tx.QueryRowContext(ctx, "SELECT NOT EXISTS (SELECT 1 FROM run WHERE id = ?)", r.id).Scan(&deleted)
-		if err != nil || deleted {
-			r.GiveUp()
-			r.expiry = nil
-			return err
-		}
-	} else {
-		result, err := tx.ExecContext(ctx, "INSERT INTO run (revision, time) VALUES (?, ?)", r.revision, r.s.opts.Clock.Now().Unix())
-		if err != nil {
-			return err
-		}
-		if r.id, err = result.LastInsertId(); err != nil {
-			return err
-		}
+	var deleted bool
+	err := tx.QueryRowContext(ctx, "SELECT NOT EXISTS (SELECT 1 FROM run WHERE id = ?)", r.id).Scan(&deleted)
+	if err != nil || deleted {
+		r.GiveUp()
+		r.expiry = nil
+		return err
 	}
 	unwanted := func(b block) bool { return !r.keeps(b.resource) }
 	r.blocks = slices.DeleteFunc(r.blocks, unwanted) // they must not push older blocks out
@@ -187,7 +207,7 @@ func (r *Run) insert(ctx context.Context, tx *sql.Tx) error {
 // Finish ends the run before the compaction deletes the versions from the store. It records that they are here, and
 // deletes what Retention does not keep any longer.
 func (r *Run) Finish(ctx context.Context) {
-	finished := r.s.write(ctx, "finish a compaction", func(tx *sql.Tx) error {
+	finished := r.transact(ctx, "finish a compaction", func(tx *sql.Tx) error {
 		return errors.Join(setOwner(ctx, tx, r.s.owner), setThrough(ctx, tx, r.revision), r.timeBounds.write(ctx, tx))
 	})
 	if finished {

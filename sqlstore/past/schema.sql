@@ -1,11 +1,11 @@
 -- Copyright 2026 The keelson Authors
 -- SPDX-License-Identifier: Apache-2.0
 
--- A compaction that removed versions.
+-- A compaction.
 CREATE TABLE run (
   id       INTEGER PRIMARY KEY,
   revision INTEGER NOT NULL, -- at which the store was compacted
-  time     INTEGER NOT NULL  -- when it began, in seconds since 1970
+  time     INTEGER NOT NULL  -- when it began, in seconds since 1970; moves with a jump of the clock
 );
 
 -- Neighbouring versions of one run and one resource, in the order of keys and revisions.

@@ -63,6 +63,8 @@ type Store struct {
 	// lastBlock is the highest id that a block has had since the start. If a new block took the id of a deleted one, a
 	// reader that has listed the id would not notice the deletion.
 	lastBlock int64
+	// lastRun is when the last run began that has its row, or else when the Store was opened.
+	lastRun time.Time
 }
 
 // Owner is the store that the versions are from.
@@ -89,7 +91,7 @@ func Open(ctx context.Context, o Options) *Store {
 	if o.Crowded == nil {
 		o.Crowded = prometheus.NewGaugeVec(prometheus.GaugeOpts{}, []string{"resource"})
 	}
-	s := &Store{opts: o, compacted: -1}
+	s := &Store{opts: o, compacted: -1, lastRun: o.Clock.Now()}
 	if !o.Retention.On() {
 		if err := Remove(o.Path); err != nil {
 			o.Logger.Warn("the object history is turned off, but its file cannot be deleted", zap.String("path", o.Path), zap.Error(err))

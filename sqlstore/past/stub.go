@@ -58,7 +58,7 @@ func (r *Run) writeStubs(ctx context.Context, tx *sql.Tx) error {
 		}
 	}
 	_, err := tx.ExecContext(ctx, "INSERT INTO stub_run VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET size = size + excluded.size",
-		r.revision, r.s.opts.Clock.Now().Unix(), size)
+		r.revision, r.began.Unix(), size)
 	return err
 }
 

@@ -54,14 +54,14 @@ func (b timeBounds) write(ctx context.Context, tx *sql.Tx) error {
 }
 
 // pruneTimeBounds deletes the rows before a second, except for the time of each revision at which the history of a
-// resource begins, or may begin later.
-func pruneTimeBounds(ctx context.Context, tx *sql.Tx, second int64) error {
-	_, err := tx.ExecContext(ctx, `DELETE FROM proposed WHERE second < ?1;
-		DELETE FROM moment WHERE second < ?1 AND second NOT IN (
+// resource begins, or may begin later. Rows above the last expired revision stay too, because the clock may be ahead.
+func pruneTimeBounds(ctx context.Context, tx *sql.Tx, second, expired int64) error {
+	_, err := tx.ExecContext(ctx, `DELETE FROM proposed WHERE second < ?1 AND revision <= ?2;
+		DELETE FROM moment WHERE second < ?1 AND revision <= ?2 AND second NOT IN (
 			SELECT (SELECT min(second) FROM moment WHERE second < ?1 AND moment.revision >= start.revision)
 			FROM (SELECT 0 AS revision UNION SELECT revision FROM complete UNION SELECT revision FROM through
 				UNION SELECT revision FROM run UNION SELECT revision FROM stub_run) AS start
-			WHERE start.revision <= (SELECT max(revision) FROM moment WHERE second < ?1))`, second)
+			WHERE start.revision <= (SELECT max(revision) FROM moment WHERE second < ?1))`, second, expired)
 	return err
 }
 
