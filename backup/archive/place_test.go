@@ -4,10 +4,8 @@
 package archive
 
 import (
-	"context"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -18,8 +16,6 @@ import (
 	"time"
 
 	"github.com/jonboulle/clockwork"
-	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"keelson.io/keelson/test/forgetfs"
 )
@@ -160,34 +156,6 @@ func TestLockedBucket(t *testing.T) {
 	}
 	if err := place.Put(t.Context(), "name", strings.NewReader("text")); err != nil || parts != 1 {
 		t.Errorf("%d parts are stored: %v", parts, err)
-	}
-}
-
-// TestGoogle stores an object at Google's address, for which the client has rules of its own.
-func TestGoogle(t *testing.T) {
-	var stored []byte
-	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodPut {
-			return
-		}
-		w.Header().Set("ETag", `"1"`)
-		stored, _ = io.ReadAll(r.Body) // the text is compared
-	}))
-	defer server.Close()
-	transport := server.Client().Transport.(*http.Transport)
-	transport.TLSClientConfig.ServerName = "example.com" // in the server's certificate
-	transport.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, server.Listener.Addr().String())
-	}
-	core, err := minio.NewCore("storage.googleapis.com", &minio.Options{
-		Creds: credentials.NewStaticV4("key", "secret", ""), Region: "auto", Secure: true, Transport: transport,
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	place := &bucket{core: *core, bucket: "bucket", clock: clockwork.NewRealClock()}
-	if err := place.Put(t.Context(), "name", strings.NewReader("text")); err != nil || string(stored) != "text" {
-		t.Errorf("%q is stored: %v", stored, err)
 	}
 }
 

@@ -19,7 +19,6 @@ import (
 	"github.com/jonboulle/clockwork"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
-	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
 const (
@@ -53,24 +52,15 @@ type bucket struct {
 func (b *bucket) String() string { return b.where }
 
 // Put implements Backend. A *bytes.Reader costs one request, and no buffer.
-func (b *bucket) Put(ctx context.Context, name string, r io.Reader) error {
-	body, size := io.Reader(&reader{ctx: ctx, r: r}), int64(-1)
+func (b *bucket) Put(ctx context.Context, name string, r io.Reader) (err error) {
 	if known, ok := r.(*bytes.Reader); ok && known.Len() <= partBytes {
-		size = int64(known.Len())
-		body = io.NewSectionReader(known, known.Size()-size, size) // the client goes back to the start for a retry
+		size := int64(known.Len())
+		err = b.putWhole(ctx, b.folder+name, io.NewSectionReader(known, known.Size()-size, size))
 	} else {
 		// Some servers and keys do not allow this. Any other error is that of the upload, too.
 		_ = b.removeLeftovers(ctx)
+		err = b.putInParts(ctx, b.folder+name, &reader{ctx: ctx, r: r})
 	}
-	endpoint := *b.core.EndpointURL()
-	_, err := b.core.Client.PutObject(ctx, b.bucket, b.folder+name, body, size,
-		minio.PutObjectOptions{
-			PartSize: partBytes, NumThreads: 1, ContentType: "application/octet-stream", ServerSideEncryption: b.sse,
-			// Amazon wants it for a bucket with object lock. To Google the client sends all at once, without a sum.
-			SendContentMd5: !s3utils.IsGoogleEndpoint(endpoint),
-			// Without TLS the client would sign each piece of the body, and amazon can't sign these again.
-			DisableContentSha256: s3utils.IsAmazonEndpoint(endpoint) && endpoint.Scheme == "http",
-		})
 	if err != nil {
 		return b.error(err)
 	}

@@ -45,8 +45,7 @@ func (m *memoryBucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refuseWith(w, http.StatusForbidden, "RetentionPolicyNotMet")
 	case r.Method == http.MethodPut:
 		body, _ := io.ReadAll(r.Body) // the test reads it back
-		_, chunk, _ := strings.Cut(string(body), "\r\n")
-		m.objects[name], _, _ = strings.Cut(chunk, "\r\n")
+		m.objects[name] = string(body)
 	case exists:
 		w.Header().Set("ETag", fmt.Sprintf(`"%d"`, len(content)))
 		http.ServeContent(w, r, name, time.Now(), strings.NewReader(content))

@@ -12,7 +12,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -70,10 +69,8 @@ func accept(w http.ResponseWriter, r *http.Request) {
 
 func TestSmallPutIsOneRequest(t *testing.T) {
 	var bodies []string
-	signature := regexp.MustCompile(`;chunk-signature=\w+`) // depends on the second in which a request is sent
 	log := LogOf(provider(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body) // the test compares it
-		body = signature.ReplaceAll(body, nil)
 		if bodies = append(bodies, r.Method+r.URL.RawQuery+" "+string(body)); len(bodies) == 1 {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
@@ -81,7 +78,7 @@ func TestSmallPutIsOneRequest(t *testing.T) {
 	r := bytes.NewReader([]byte("skipped entries"))
 	_, err := r.Seek(int64(len("skipped ")), io.SeekStart)
 	noError(t, errors.Join(err, log.Put(t.Context(), "name", r)))
-	if len(bodies) != 2 || bodies[0] != bodies[1] || !strings.HasPrefix(bodies[1], "PUT ") || !strings.Contains(bodies[1], "\nentries\r") {
+	if len(bodies) != 2 || bodies[0] != bodies[1] || bodies[1] != "PUT entries" {
 		t.Errorf("want one request and its repetition: %q", bodies)
 	}
 }

@@ -5,6 +5,7 @@ package snapshots
 
 import (
 	"bytes"
+	"crypto/rand"
 	"errors"
 	"io"
 	"path/filepath"
@@ -52,5 +53,27 @@ func TestAbortedUploadLeavesNothing(t *testing.T) {
 	}
 	for object := range client.ListObjects(t.Context(), bucket, minio.ListObjectsOptions{Recursive: true}) {
 		t.Errorf("%q is left: %v", object.Key, object.Err)
+	}
+}
+
+// The last part of an upload may be empty, full or short.
+func TestUploadInParts(t *testing.T) {
+	t.Parallel()
+	s := startStorage(t)
+	keys := filepath.Join(t.TempDir(), "credentials")
+	s.credentials(keys, secret)
+	place, err := s.location(keys).Open(t.Context(), clockwork.NewRealClock())
+	must(t, err)
+	data := make([]byte, 33<<20)
+	_, _ = rand.Read(data) // never fails
+	for _, size := range []int{0, 16 << 20, len(data)} {
+		must(t, place.Put(t.Context(), "snapshot", io.LimitReader(bytes.NewReader(data), int64(size))))
+		body, err := place.Open(t.Context(), "snapshot")
+		must(t, err)
+		stored, err := io.ReadAll(body)
+		must(t, errors.Join(err, body.Close()))
+		if !bytes.Equal(stored, data[:size]) {
+			t.Errorf("the server returns %d other bytes for an upload of %d", len(stored), size)
+		}
 	}
 }
