@@ -19,12 +19,13 @@ type Catalog struct {
 	walarchive.Contents
 	// Timelines are in the order of the times of their first snapshots.
 	Timelines []*Timeline
+	// Lag is nil if the location has no such note. Only Read and ReadRecent look for one.
+	Lag *Lag
 
 	now time.Time
 	// These are snapshots of which one half is lost. They can't be chosen, and still show what was there.
 	onlyData     []string
 	onlyManifest []*archive.Manifest
-	lag          Lag
 }
 
 // Read lists all of a location. now only tells which snapshots have times in the future.
@@ -43,7 +44,7 @@ func Read(ctx context.Context, place archive.Place, now time.Time) (*Catalog, er
 			c.onlyManifest = append(c.onlyManifest, m)
 		}
 	}
-	c.lag = ReadLag(ctx, place)
+	c.Lag = ReadLag(ctx, place)
 	return c, ctx.Err()
 }
 
@@ -54,7 +55,12 @@ func ReadRecent(ctx context.Context, place archive.Place, now time.Time) (*Catal
 	if err != nil {
 		return nil, err
 	}
-	return Recent(ctx, place, snapshots, now)
+	c, err := Recent(ctx, place, snapshots, now)
+	if err != nil {
+		return nil, err
+	}
+	c.Lag = ReadLag(ctx, place)
+	return c, nil
 }
 
 // Recent is ReadRecent for snapshots that the caller has read.
@@ -131,6 +137,9 @@ func (c *Catalog) Highest() (revision int64) {
 	for _, p := range periodsOf(c.Timelines) {
 		revision = max(revision, lastRevision(p))
 	}
+	if c.Lag != nil {
+		revision = max(revision, c.Lag.Revision)
+	}
 	return revision
 }
 
@@ -153,6 +162,8 @@ func (c *Catalog) AnyBackup() string {
 		return "the file " + c.onlyData[0]
 	case len(c.onlyManifest) > 0:
 		return "the manifest of " + c.onlyManifest[0].Name
+	case c.Lag != nil && c.Lag.Revision != 1:
+		return "the file " + lagName + ", which says that the backups are on other nodes"
 	}
 	return ""
 }

@@ -19,6 +19,7 @@
 //
 // What always holds:
 //   - A target is reached exactly, or the error names the nearest ones that can be.
+//   - "latest" is refused if the location shows that later writes were backed up, here or elsewhere.
 //   - No clone is chosen, and no side of a split brain, unless the caller names its timeline.
 //   - The package writes nothing but a Lag, and needs a private key only to resolve a time.
 package catalog

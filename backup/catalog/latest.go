@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"keelson.io/keelson/backup/archive"
+	"keelson.io/keelson/backup/walarchive"
 )
 
 // # What "latest" means
@@ -29,9 +30,11 @@ import (
 //   - The side of a split brain whose WAL archive an operator has dropped.
 //
 // "latest" is refused if several timelines are left: there was a split brain, or a cluster was bootstrapped again
-// without its data. It is also refused if the location has a trace of something later that can't be restored.
+// without its data. It is also refused if the location has a trace of something later that can't be restored, or a
+// follower's note that the later backups are elsewhere (lag.go).
 
-// Latest returns the timeline that "latest" means, or the one that id names. Errors: ErrNotCovered, ErrAmbiguous.
+// Latest returns the timeline that "latest" means, or the one that id names. Errors: ErrNotCovered, ErrAmbiguous, and
+// that of CheckShared.
 func (c *Catalog) Latest(id archive.ID) (*Timeline, error) {
 	heads, err := c.eligible(id)
 	if err != nil {
@@ -44,8 +47,13 @@ func (c *Catalog) Latest(id archive.ID) (*Timeline, error) {
 		return nil, ambiguous(whySeveral(heads), heads)
 	}
 	t := heads[0]
+	end := endOf(t.periods[len(t.periods)-1])
+	if err := c.CheckShared(t); err != nil {
+		return nil, Offer(fmt.Errorf("%w. If nothing else is left, use the backups here, and give up any later writes",
+			withLagChoices(err)), end)
+	}
 	if err := c.checkNothingLater(t, id); err != nil {
-		return nil, Offer(err, endOf(t.periods[len(t.periods)-1]))
+		return nil, Offer(err, end)
 	}
 	return t, nil
 }
@@ -54,6 +62,9 @@ func (c *Catalog) Latest(id archive.ID) (*Timeline, error) {
 func (c *Catalog) eligible(id archive.ID) ([]*Timeline, error) {
 	if len(c.Timelines) == 0 {
 		none := fmt.Errorf("%w: %s has no snapshot with a manifest. A restore must start from such a snapshot", ErrNotCovered, c.Place)
+		if err := c.Lag.Check(walarchive.Edge{}); err != nil {
+			none = errors.Join(none, withLagChoices(err))
+		}
 		return nil, errors.Join(append([]error{none}, c.Unusable...)...)
 	}
 	if t := c.Timeline(id); t != nil {
@@ -270,9 +281,6 @@ func (c *Catalog) checkNothingLater(t *Timeline, id archive.ID) error {
 
 // LatestWarnings returns what a person should know who takes a timeline for the latest.
 func (c *Catalog) LatestWarnings(t *Timeline) (texts []string) {
-	if err := c.lag.Check(t.End().Revision); err != nil {
-		texts = append(texts, err.Error())
-	}
 	for _, err := range c.Unusable {
 		texts = append(texts, "skipping a snapshot: "+err.Error())
 	}

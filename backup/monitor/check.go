@@ -61,6 +61,7 @@ type Checker struct {
 	gracePeriod time.Duration // for a file to appear
 	leader      uint64        // whom verdict and awaited are about
 	verdict     verdict
+	hasNoted    bool // this member has stored a catalog.Lag, and not removed it
 	// awaited is a file of the leader that this member's directory has lacked since a time.
 	awaited string
 	since   time.Time
@@ -154,6 +155,10 @@ func (c *Checker) compareWith(ctx context.Context, leader Leader, theirs answer)
 	case theirs.Bucket != c.bucket():
 		c.reportNotShared(ctx, leader, zap.String("leader-stores-in", cmp.Or(theirs.Bucket, "a directory")))
 		return
+	case theirs.Bucket != "" && c.hasNoted: // the leader has moved to this member's bucket
+		c.removeLag(ctx)
+		c.forget()
+		return
 	case theirs.File == "": // one bucket, or a leader without backups
 		c.forget()
 		return
@@ -183,17 +188,15 @@ func (c *Checker) reportShared(ctx context.Context) {
 	if c.verdict == notShared {
 		c.Logger.Info("the backup directory has the leader's backups again", zap.String("snapshot-dir", c.Location.Dir))
 	}
-	if place, err := c.directory(ctx); err == nil && c.verdict != shared {
-		_ = catalog.RemoveLag(ctx, place) // one that stays ends when the backups pass its revision
+	if c.verdict != shared {
+		c.removeLag(ctx)
 	}
 	c.verdict = shared
 	c.Metrics.SetShared()
 }
 
 func (c *Checker) reportNotShared(ctx context.Context, leader Leader, facts ...zap.Field) {
-	if c.Location.Dir != "" {
-		facts = append(facts, zap.NamedError("note-error", c.noteLag(ctx, leader)))
-	}
+	facts = append(facts, zap.NamedError("note-error", c.noteLag(ctx, leader)))
 	if c.verdict != notShared {
 		c.Logger.With(facts...).Warn("this member does not see the leader's backups, so a restore on this node would lose writes. "+
 			"Give all members the same backup location, either a shared directory or S3",
@@ -203,12 +206,25 @@ func (c *Checker) reportNotShared(ctx context.Context, leader Leader, facts ...z
 	c.Metrics.SetNotShared()
 }
 
-// noteLag tells those who restore from the directory how far the cluster has got.
+// noteLag tells those who restore from the backup location how far the cluster has got.
 func (c *Checker) noteLag(ctx context.Context, leader Leader) error {
-	place, err := c.directory(ctx)
+	ctx, cancel := context.WithTimeout(ctx, maxPause)
+	defer cancel()
+	place, err := c.open(ctx)
 	if err != nil {
 		return err
 	}
+	c.hasNoted = true
 	lag := catalog.Lag{Member: c.Name, Leader: leader.Name, Time: c.Clock.Now().UTC(), Revision: c.Revision()}
 	return lag.Store(ctx, place)
+}
+
+// removeLag may fail, because a note that stays no longer counts when the backups pass its revision.
+func (c *Checker) removeLag(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, maxPause)
+	defer cancel()
+	c.hasNoted = false
+	if place, err := c.open(ctx); err == nil {
+		_ = catalog.RemoveLag(ctx, place)
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 
 	"keelson.io/keelson/backup/archive"
 	"keelson.io/keelson/backup/catalog"
+	"keelson.io/keelson/backup/walarchive"
 	"keelson.io/keelson/etcdapi/peerapi"
 	"keelson.io/keelson/metrics"
 )
@@ -72,12 +74,12 @@ func (p *pair) want(after time.Duration, want verdict) {
 	if p.follower.Location.Dir == "" {
 		return
 	}
-	place, err := p.follower.directory(p.Context())
+	place, err := p.follower.open(p.Context())
 	if err != nil {
 		p.Fatal(err)
 	}
 	lag := catalog.ReadLag(p.Context(), place)
-	if isBehind := lag.Check(6) != nil; isBehind != (want == notShared) || lag.Check(7) != nil {
+	if isBehind := lag.Check(walarchive.Edge{Revision: 7}) != nil; isBehind != (want == notShared) || lag.Check(walarchive.Edge{Revision: 8}) != nil {
 		p.Fatalf("the note is %+v", lag)
 	}
 }
@@ -122,15 +124,34 @@ func TestOtherLeaders(t *testing.T) {
 	p.want(time.Hour, notCompared)
 }
 
+// TestBuckets checks that a follower compares the names of buckets, and sends no request while they are the same.
 func TestBuckets(t *testing.T) {
-	p := newPair(t)
+	t.Setenv("AWS_ACCESS_KEY_ID", "key")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
+	requests := make(chan string, 100)
+	s3 := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { requests <- r.Method + " " + r.URL.Path }))
+	defer s3.Close()
 	bucket := func(endpoint, prefix string) archive.Location {
-		return archive.Location{S3: archive.S3{Endpoint: endpoint, Bucket: "backups", Folder: prefix}}
+		return archive.Location{S3: archive.S3{Endpoint: endpoint, Region: "r", Bucket: "backups", Folder: prefix}}
 	}
+	p := newPair(t)
 	p.leader.Location = bucket("a.invalid", "production")
 	p.want(0, notShared)
-	p.follower.Location = bucket("b.invalid", "/production/")
+	p.follower.Location = bucket(s3.URL, "/production/")
+	p.follower.hasNoted = false // it has restarted
 	p.want(0, notCompared)
-	p.follower.Location = bucket("a.invalid", "n2")
+	p.follower.Location = bucket(s3.URL, "n2")
 	p.want(0, notShared)
+	p.leader.Location = bucket("a.invalid", "n2")
+	p.want(0, notCompared)
+	p.want(0, notCompared)
+
+	close(requests)
+	var got []string
+	for request := range requests {
+		got = append(got, request)
+	}
+	if want := []string{"PUT /backups/n2/not-shared.json", "DELETE /backups/n2/not-shared.json"}; !slices.Equal(got, want) {
+		t.Errorf("the requests are %q, want %q", got, want)
+	}
 }

@@ -16,8 +16,8 @@
 //     check.go). An etcd does not answer, and then nothing is claimed. Buckets are compared by their names, because
 //     each listing costs money.
 //
-// A follower that lacks the leader's files leaves a catalog.Lag in its directory. So a rehearsal or a restore on that
-// node knows it, also when the cluster is gone.
+// A follower that lacks the leader's files leaves a catalog.Lag in its backup location. So a rehearsal or a restore on
+// that node knows it, also when the cluster is gone.
 //
 // # Backups that have ended
 //

@@ -98,14 +98,14 @@ func (c *Checker) bucket() string {
 	return "s3://" + path.Join(c.Location.S3.Bucket, c.Location.S3.Folder)
 }
 
-// directory opens this member's directory. That needs no key.
-func (c *Checker) directory(ctx context.Context) (archive.Place, error) {
-	return archive.Location{Dir: c.Location.Dir}.Open(ctx, c.Clock)
+// open opens this member's backup location, without the keys for encryption.
+func (c *Checker) open(ctx context.Context) (archive.Place, error) {
+	return archive.Location{Dir: c.Location.Dir, S3: c.Location.S3}.Open(ctx, c.Clock)
 }
 
 // files returns the snapshots and the WAL archive in this member's directory: their times by their paths in it.
 func (c *Checker) files(ctx context.Context) (map[string]time.Time, error) {
-	place, err := c.directory(ctx)
+	place, err := c.open(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -77,6 +77,7 @@ func (p *Promotion) checkLocation(ctx context.Context, u *updater) error {
 	defer p.warnUnfollowed(ctx, u, c)
 	u.Highest = max(u.Highest, c.Highest())
 	p.known = c
+	lag := c.Lag
 	c = c.Logged()
 	if len(own) == 0 && c.Timeline(u.At.Timeline) == nil {
 		p.Warn(fmt.Sprintf("the backup location %s has no WAL archive for the standby's timeline %s, so %s",
@@ -97,6 +98,10 @@ func (p *Promotion) checkLocation(ctx context.Context, u *updater) error {
 			return errors.Join(objection, fmt.Errorf("the backup location has writes up to revision %d, "+
 				"but the standby cannot apply them: %w", end.Revision, err))
 		}
+	}
+	if err := lag.Check(walarchive.Edge{Revision: u.Revision, Time: u.Written}); err != nil {
+		return errors.Join(objection, fmt.Errorf("%w. Run 'keelsonctl snapshot ls' on each node of the old cluster, "+
+			"and restore the newest backups", err))
 	}
 	if m := snapshotAhead(c, &u.state); m != nil && m.Revision > u.Revision {
 		later := fmt.Errorf("the snapshot %s has revision %d, which is newer than anything that the standby can get from the WAL "+

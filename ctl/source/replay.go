@@ -6,6 +6,7 @@ package source
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -54,6 +55,10 @@ func findLatest(ctx context.Context, place archive.Place) (*archive.Source, erro
 		return archive.FindObject(ctx, place, archive.LatestName)
 	}
 	t, err := c.Latest(0)
+	if offer, ok := errors.AsType[*catalog.OfferError](err); ok { // these commands have no --at
+		return nil, fmt.Errorf("%w. To use the newest snapshot here, pass its name instead of %s: %s",
+			offer.Err, archive.LatestName, c.NewestOf(c.Heads()[0]).Name)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -59,8 +59,8 @@ func TestLostMount(t *testing.T) {
 	if _, errs, code := run(t, "snapshot", "rehearse", copied); code == 0 || !strings.Contains(errs, "the rehearsal has failed: the members do not share") {
 		t.Errorf("the rehearsal ends with %d: %s", code, errs)
 	}
-	if _, errs, _ := run(t, "snapshot", "restore", copied, "--at", "latest", "--dry-run"); !strings.Contains(errs, "do not share") {
-		t.Errorf("a restore says: %s", errs)
+	if _, errs, code := run(t, "snapshot", "restore", copied, "--at", "latest", "--dry-run"); code == 0 || !strings.Contains(errs, "do not share") {
+		t.Errorf("a restore ends with %d: %s", code, errs)
 	}
 	m[2].Stop()
 	m[2].ReplaceArgs(storingLog(shared)...).Restart()

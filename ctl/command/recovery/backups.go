@@ -4,7 +4,6 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"keelson.io/keelson/backup/archive"
 	"keelson.io/keelson/backup/catalog"
 	"keelson.io/keelson/backup/restore"
+	"keelson.io/keelson/backup/walarchive"
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/source"
 	"keelson.io/keelson/datadir"
@@ -55,8 +55,11 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 		}
 	}
 	lacked, err := c.lackedSides(ctx, s, own, backups)
-	if err != nil || len(lacked) == 0 {
-		return nil, cmp.Or(err, ctx.Err())
+	if err != nil {
+		return nil, err
+	}
+	if len(lacked) == 0 {
+		return c.compareWithLag(own, backups.Lag), ctx.Err()
 	}
 	other := lacked[len(lacked)-1]
 	r.Stored = other.Stored
@@ -75,6 +78,23 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 		slices.Reverse(choices)
 	}
 	return fmt.Errorf("%s.\nChoose one (docs/troubleshooting.md#when-a-member-waits):\n(1) %s\n(2) %s", why, choices[0], choices[1]), nil
+}
+
+// compareWithLag returns the refusal to lose writes that are backed up on other nodes, or nil. A note that this member
+// has written itself proves no loss.
+func (c *command) compareWithLag(own catalog.Side, lag *catalog.Lag) (loss error) {
+	notShared := lag.Check(walarchive.Edge{Revision: own.Revision, Time: own.Written})
+	if notShared == nil {
+		return nil
+	}
+	if lag.Revision <= own.Revision || c.loseWrites {
+		c.Warn(notShared.Error())
+		return nil
+	}
+	return fmt.Errorf("this member lacks writes, and %w.\nChoose one:\n"+
+		"(1) To keep those writes, run keelsonctl recover on a member that has them. If there is no such member, "+
+		"run keelsonctl snapshot ls on each node, and restore the newest backups (docs/restore.md)\n"+
+		"(2) To discard those writes, run keelsonctl recover again with --lose-stored-writes", notShared)
 }
 
 func describeSides(own catalog.Side, others []catalog.Side) string {

@@ -35,6 +35,11 @@ func (a *app) listLocation(ctx context.Context, place archive.Place, onlyLog boo
 	for _, err := range c.Unusable {
 		a.Warn(err.Error())
 	}
+	for _, t := range c.Heads() {
+		if err := c.CheckShared(t); err != nil {
+			a.Warn(err.Error())
+		}
+	}
 	spans := append([]walarchive.Span{}, c.Spans()...)
 	table := a.Output == cli.FormatTable
 	defer a.warnOfSpans(spans)

@@ -28,8 +28,7 @@ func (a *app) snapshotRehearse(p *source.Locations) *cobra.Command {
 		Short: "Test that the backups can be restored, and time the restore",
 		Long: `The command restores the latest point in time and a random earlier one into --temp-dir, as
 "snapshot restore" does. It opens each store as a member does, compares it with the hashes that the
-cluster has recorded, and removes it. The rehearsal also fails if a backup directory is missing the
-latest writes because the members do not share that directory.
+cluster has recorded, and removes it.
 
 The result is stored in the backup location as rehearsal.json, if the command may write there. If a
 locked bucket refuses to replace that file, the result is stored under rehearsals/. The members
@@ -70,9 +69,6 @@ func (a *app) rehearse(ctx context.Context, h *restore.Rehearsal) error {
 	passed, failure := h.Run(ctx)
 	if ctx.Err() != nil { // an interruption says nothing of the backups
 		return ctx.Err()
-	}
-	if failure == nil && h.Timeline == 0 {
-		failure = catalog.ReadLag(ctx, h.Place).Check(passed[0].Revision)
 	}
 	receipt := archive.Receipt{Time: time.Now().UTC().Truncate(time.Second)}
 	if failure != nil {

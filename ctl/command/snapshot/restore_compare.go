@@ -37,11 +37,14 @@ func (a *app) compareWithBackups(ctx context.Context, s *source.Snapshot, b *res
 	related := backups.TimelineOf(m) != nil
 	areNewer := len(plan.LeftOut(m.Revision)) > 0
 	usesPlan := beside.Highest() <= max(highest, m.Revision) // else the files beside the snapshot set the revision
+	notShared := backups.Lag.Check(catalog.ChoiceOf(m).Edge)
 	switch {
 	case areNewer && usesPlan && r.wal != nil:
 		// The replay may reach further than the backups. If it does not, the restore reports what it leaves out.
 	case areNewer:
 		a.Warn(fmt.Sprintf("the backups in %s are newer than %s, which has rev:%d", backups.Place, s.Arg, m.Revision))
+	case notShared != nil:
+		a.Warn(fmt.Sprintf("%s: %v", backups.Place, notShared))
 	case !allRead:
 		warn(fmt.Sprint(backups.Place, " has no snapshot, or has a snapshot that can't be read"))
 	case !related && highest > m.Revision:
