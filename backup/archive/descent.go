@@ -45,6 +45,9 @@ type Descent struct {
 	// Ends has the last stored entry of each timeline that this one took over from, as the command found it, or else
 	// the first leader. A timeline that goes beyond that entry has run beside this one. No clock is needed to see that.
 	Ends map[ID]uint64 `json:"ends,omitempty"`
+	// Found stands in for Ends in a founded timeline, which takes over from none, but may be a restore by etcdutl. It
+	// has the last stored entry of each timeline, as the first leader found it.
+	Found map[ID]uint64 `json:"found,omitempty"`
 	// Began is the time at which its first leader began the timeline. It is zero if the location had a later time.
 	Began time.Time `json:"began,omitzero"`
 	// Known has the timelines that the location had when a command made the store, and from the store's first leader

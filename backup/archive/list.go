@@ -58,7 +58,7 @@ func list(ctx context.Context, place Place) (contents, error) {
 			c.data[name] = o
 		}
 	}
-	slices.SortStableFunc(c.described, func(a, b Snapshot) int { return compareNames(a.Name, b.Name) })
+	slices.SortStableFunc(c.described, func(a, b Snapshot) int { return CompareNames(a.Name, b.Name) })
 	for _, s := range c.described {
 		if data, ok := c.data[s.Name]; ok {
 			s.Size, s.Format = data.Size, FormatEtcd

@@ -130,16 +130,17 @@ func parseName(name string) (taken time.Time, cluster ID, ok bool) {
 	return taken, cluster, err == nil && cluster.UnmarshalText([]byte(parts[1])) == nil
 }
 
-// compareNames orders the names of two snapshots by their times. The cluster id stands before the milliseconds.
-func compareNames(a, b string) int {
+// CompareNames orders the names of two snapshots by their times. The cluster id stands before the milliseconds, so
+// the order of the strings is another one.
+func CompareNames(a, b string) int {
 	x, y := strings.Split(a, "-"), strings.Split(b, "-")
-	return cmp.Or(cmp.Compare(x[0], y[0]), cmp.Compare(x[2], y[2]))
+	return cmp.Or(cmp.Compare(x[0], y[0]), cmp.Compare(x[len(x)-1], y[len(y)-1]))
 }
 
 // takenAfter says whether the name a has a later time than b, to the millisecond.
 func takenAfter(a, b string) bool {
 	const random = 4 // digits at the end of a name
-	return compareNames(a[:len(a)-random], b[:len(b)-random]) > 0
+	return CompareNames(a[:len(a)-random], b[:len(b)-random]) > 0
 }
 
 // isOurs says whether an object's name is that of a snapshot's data or manifest.

@@ -21,7 +21,8 @@ import (
 //
 // A timeline succeeds another if both have grown out of one store, and the other has stored nothing since this one
 // began. The command that makes a store notes where the others ended (succeed.go), so no clock decides. Only for
-// backups without such a note do the times and the revisions of the snapshots count.
+// backups without such a note do the times and the revisions of the snapshots count, and they never overrule a record
+// that two timelines have run side by side.
 //
 // Three kinds of timelines are passed over:
 //
@@ -127,8 +128,11 @@ func (c *Catalog) succeeds(t, other *Timeline) bool {
 	if _, noted := other.tookOver(t); noted || end.Revision < otherEnd.Revision {
 		return false
 	}
-	if d := t.Descent; d != nil && d.Known != nil && other.ID != 0 && !d.Knows(other.ID) { // that one began later
+	if t.cannotSucceed(other) {
 		return false
+	}
+	if own := t.Parent; own != nil && own != other && other.ID != 0 && t.isAheadOf(own) {
+		return c.succeeds(own, other) // to save a snapshot of one side settles no split brain
 	}
 	// A time in the future is that of a wrong clock. A manifest has whole seconds.
 	otherEndedBy := func(limit time.Time) bool {
@@ -144,6 +148,22 @@ func (c *Catalog) succeeds(t, other *Timeline) bool {
 		return false
 	}
 	return end.Revision > otherEnd.Revision || t.began().After(other.began())
+}
+
+// cannotSucceed says whether the leaders have recorded that another timeline began later than t, or has stored an entry
+// since t began.
+func (t *Timeline) cannotSucceed(other *Timeline) bool {
+	if t.ID != 0 && other.Descent.Knows(t.ID) {
+		return true
+	}
+	d := t.Descent
+	if d == nil || other.ID == 0 {
+		return false
+	}
+	if end, found := d.Found[other.ID]; found {
+		return other.End().Index > end
+	}
+	return d.Known != nil && !d.Knows(other.ID)
 }
 
 // mayShareWAL says whether two timelines are of one cluster, and at least one has only snapshots that name no timeline.
@@ -270,13 +290,24 @@ func (c *Catalog) checkNothingLater(t *Timeline, id archive.ID) error {
 	}
 	for i, s := range c.Unread {
 		// Without a WAL archive, the timeline ends with its newest snapshot, and names order those of one second.
-		laterByName := len(t.Files) == 0 && s.Name > t.Newest().Name
+		laterByName := len(t.Files) == 0 && t.isOlderThan(s.Name)
 		if s.Time.After(end.Time) || laterByName {
 			return fmt.Errorf("%w: the snapshot %s is newer than every readable backup, but cannot be used (%w)",
 				ErrNotCovered, s.Name, c.Unusable[i])
 		}
 	}
+	for _, m := range c.onlyManifest {
+		isLater := m.Revision > end.Revision && t.isOlderThan(m.Name)
+		if id == 0 && isLater {
+			return fmt.Errorf("%w: the snapshot %s has writes up to rev:%d, but its data is missing", ErrNotCovered, m.Name, m.Revision)
+		}
+	}
 	return nil
+}
+
+// isOlderThan says whether a timeline's newest snapshot was taken before the one with a name.
+func (t *Timeline) isOlderThan(name string) bool {
+	return archive.CompareNames(t.Newest().Name, name) < 0
 }
 
 // LatestWarnings returns what a person should know who takes a timeline for the latest.
@@ -285,12 +316,12 @@ func (c *Catalog) LatestWarnings(t *Timeline) (texts []string) {
 		texts = append(texts, "skipping a snapshot: "+err.Error())
 	}
 	for _, name := range c.onlyData {
-		if name > t.Newest().Name {
+		if t.isOlderThan(name) {
 			texts = append(texts, name+" is newer than the latest snapshot, but has no manifest")
 		}
 	}
 	for _, m := range c.onlyManifest {
-		if m.Name > t.Newest().Name {
+		if t.isOlderThan(m.Name) {
 			texts = append(texts, m.Name+" is newer than the latest snapshot, but its data is missing")
 		}
 	}

@@ -291,6 +291,34 @@ func TestWarningOfANewerHalf(t *testing.T) {
 	}
 }
 
+// Two clusters save in one second, and the one with the lower id saves last.
+func TestNewerHalfOfAnotherCluster(t *testing.T) {
+	s := newTestStore(t).objects(3, "old")
+	for after, want := range map[time.Duration]int{time.Millisecond: 1, -time.Millisecond: 0} {
+		l := newTestLocation(t)
+		taken := minute(100).Add(time.Second / 2)
+		l.save(s, 5, taken)
+		half := l.save(s, archive.ID(5-after.Milliseconds()), taken.Add(after))
+		noError(t, os.Remove(filepath.Join(l.dir, half.Name+".json")))
+		if _, warnings, err := l.latest(); err != nil || len(warnings) != want {
+			t.Errorf("%s later: got the warnings %q, want %d: %v", after, warnings, want, err)
+		}
+	}
+}
+
+// The manifest shows which writes an older snapshot lacks.
+func TestLatestAfterTheDataOfLaterWritesIsLost(t *testing.T) {
+	l := newTestLocation(t)
+	s := newTestStore(t).objects(3, "old")
+	older := l.save(s, 1, minute(100))
+	lost := l.save(s.busy(50), 1, minute(200))
+	noError(t, os.Remove(filepath.Join(l.dir, lost.Name+".db.zst")))
+	if _, _, err := l.latest(); !errors.Is(err, ErrNotCovered) || !strings.Contains(err.Error(), older.Name) {
+		t.Errorf("got %v, want a refusal that offers %s", err, older.Name)
+	}
+	l.wantLatest(l.save(s, 1, minute(300)))
+}
+
 // Somebody has moved the data of a snapshot to another disk, and left a link.
 func TestLatestBehindALink(t *testing.T) {
 	l := newTestLocation(t)

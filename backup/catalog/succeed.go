@@ -62,6 +62,7 @@ func (c *Catalog) Begin(d *archive.Descent, overruled Overruled) {
 	c.Succeed(d)
 	switch {
 	case d.Cause == archive.Founded:
+		d.Found = d.Ends
 		d.Ends = nil
 	case d.Cause == archive.Forked: // the parent has entries that this log lacks
 		d.Ends[d.Parent.Timeline] = 0
