@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"filippo.io/age"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -120,6 +121,30 @@ func TestSettingsFill(t *testing.T) {
 	} {
 		if got, said := filled(t, machine, line); got != want || said != "" {
 			t.Errorf("%s:\n got %s\nwant %s\nand it says %q", line, got, want, said)
+		}
+	}
+}
+
+// TestSaveTakesRecipients checks that the member's recipients count in every backup location, and also if the command
+// needs the settings for nothing else.
+func TestSaveTakesRecipients(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "key")
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	public := key.Recipient().String()
+	member := harness.Start(t, harness.Keelson, harness.Options{})
+	machine := t.TempDir()
+	writeBelow(t, machine, "/etc/default/keelson", memberSettings+"ETCD_SNAPSHOT_ENCRYPT_TO="+public)
+	for arguments, want := range map[string]string{
+		"/backups":                    "/backups encrypt-to=[" + public + "]",
+		"s3://other":                  "s3://other encrypt-to=[" + public + "]",
+		"/backups --encrypt-to other": "/backups",
+		"/backups --unencrypted":      "/backups",
+	} {
+		if got, _ := filled(t, machine, "snapshot save "+arguments+" --endpoints "+member.Endpoint()); got != want {
+			t.Errorf("%s:\n got %s\nwant %s", arguments, got, want)
 		}
 	}
 }

@@ -160,6 +160,25 @@ func (m *Manifest) EncryptedAsIn(place Place) bool {
 	return slices.Equal(m.Recipients, place.keys.names())
 }
 
+// EncryptedBackup returns a snapshot which shows that the newest backups in a location are encrypted, or nil. That is
+// the newest snapshot, or else the newest scheduled one, because the WAL archive goes on after a manual snapshot.
+func EncryptedBackup(ctx context.Context, place Place) (encrypted *Manifest, err error) {
+	found, err := list(ctx, place)
+	if err != nil {
+		return nil, err
+	}
+	isNewest := true
+	err = found.eachManifest(ctx, found.described, func(m *Manifest) bool {
+		isScheduled := m.Flags != nil
+		if m.encrypted() && (isNewest || isScheduled) {
+			encrypted = m
+		}
+		isNewest = false
+		return encrypted == nil && !isScheduled
+	})
+	return encrypted, err
+}
+
 // Seal returns the function that encrypts other data for the location, such as the WAL archive, or nil if the location
 // has no recipients.
 func Seal(place Place) func(io.Writer) (io.WriteCloser, error) {

@@ -19,6 +19,7 @@ import (
 
 	"keelson.io/keelson/backup/archive"
 	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/internal/cmdline"
 )
 
 // Locations opens what the arguments LOCATION and SNAPSHOT name.
@@ -31,6 +32,7 @@ type Locations struct {
 	reading       sync.Mutex
 	session       archive.Session
 	encryptTo     []string
+	unencrypted   bool
 }
 
 // AddS3Flags adds the flags that say how to reach an S3 server, and how to decrypt backups.
@@ -61,7 +63,8 @@ func AddS3Flags(a *cli.Env, flags *pflag.FlagSet) *Locations {
 // AddWriteFlags adds the flags that say how a command encrypts what it stores. The result fills them, too.
 func (p *Locations) AddWriteFlags(flags *pflag.FlagSet) cli.Backups {
 	flags.StringArrayVar(&p.encryptTo, "encrypt-to", nil, "Encrypt with age. Takes comma-separated public keys, or files that contain "+
-		"them. May be repeated.")
+		"them. May be repeated. Default: the member's --snapshot-encrypt-to.")
+	flags.BoolVar(&p.unencrypted, "unencrypted", false, "Store plain text, even if the member or the backup location has encrypted backups.")
 	flags.StringVar(&p.s3.SSE, "s3-sse", "", "Server-side encryption in S3: AES256 or aws:kms.")
 	flags.StringVar(&p.s3.KMSKeyID, "s3-sse-kms-key-id", "", "KMS key for --s3-sse aws:kms, if you don't use the default key.")
 	return writing{p}
@@ -70,7 +73,10 @@ func (p *Locations) AddWriteFlags(flags *pflag.FlagSet) cli.Backups {
 // open opens a location with the keys of the flags.
 func (p *Locations) open(ctx context.Context, location archive.Location) (archive.Place, error) {
 	if slices.Contains(p.encryptTo, "") { // an environment variable may be unset
-		return archive.Place{}, errors.New("--encrypt-to is empty. Pass an age public key, or omit the flag to store the backup unencrypted")
+		return archive.Place{}, errors.New("--encrypt-to is empty. Pass an age public key, or omit the flag")
+	}
+	if p.unencrypted && len(p.encryptTo) > 0 {
+		return archive.Place{}, errors.New("--unencrypted can't be combined with --encrypt-to. Omit one of them")
 	}
 	location.EncryptTo = strings.Join(p.encryptTo, ",")
 	if err := p.readIdentities(); err != nil {
@@ -123,6 +129,33 @@ func (p *Locations) Open(ctx context.Context, arg string) (archive.Place, error)
 	}
 	return p.open(ctx, location)
 }
+
+// OpenForWriting is Open for a location in which a command stores a snapshot. Unless the user has asked for plain text,
+// it refuses to store that beside encrypted backups.
+func (p *Locations) OpenForWriting(ctx context.Context, arg string) (archive.Place, error) {
+	place, err := p.Open(ctx, arg)
+	if err != nil || !p.encryptionIsUnset() {
+		return place, err
+	}
+	m, err := archive.EncryptedBackup(ctx, place)
+	if archive.IsDenied(err) { // a key may store without the right to list
+		p.env.Warn(fmt.Sprint("the snapshot will not be encrypted, and keelsonctl cannot check whether the other backups are: ", err))
+		return place, nil
+	}
+	if err != nil || m == nil {
+		return place, err
+	}
+	// Whoever can write to the location can forge a manifest, so only a person may trust its recipients.
+	return archive.Place{}, fmt.Errorf("the backups in %s are encrypted (%s), but this snapshot would be stored in plain text. "+
+		"Repeat the command with one of these flags:\n"+
+		"  --settings FILE, to encrypt for the recipients in the member's settings\n"+
+		"  --encrypt-to %s, to encrypt like that backup, if you know these public keys\n"+
+		"  --unencrypted, to store all Secrets in plain text",
+		place, m.Name, cmdline.Quote(strings.Join(m.Recipients, ",")))
+}
+
+// encryptionIsUnset says whether the flags neither name recipients nor ask for plain text.
+func (p *Locations) encryptionIsUnset() bool { return len(p.encryptTo) == 0 && !p.unencrypted }
 
 // OpenExisting is Open for a location to read from. To open a missing directory would create it.
 func (p *Locations) OpenExisting(ctx context.Context, arg string) (archive.Place, error) {

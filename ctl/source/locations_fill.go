@@ -25,9 +25,16 @@ func (p *Locations) Fill(f *fill.Filler, locations []string) error {
 // writing is the cli.Backups of a command that has the flags of AddWriteFlags.
 type writing struct{ *Locations }
 
-// Fill is that of Locations, and also fills what a command needs to write beside the member's backups.
+// Fill is that of Locations, and also fills how a command encrypts. The member's recipients count in every location.
 func (w writing) Fill(f *fill.Filler, locations []string) error {
-	return w.fill(f, locations, fillEncryption)
+	if err := w.fill(f, locations, fillServerSide); err != nil || !w.encryptionIsUnset() {
+		return err
+	}
+	f.FindOrWarn()
+	if f.Member == nil {
+		return nil
+	}
+	return fillRecipients(f)
 }
 
 func (p *Locations) fill(f *fill.Filler, locations []string, fillWriteFlags func(*fill.Filler) error) error {
@@ -122,19 +129,21 @@ func fillKeys(f *fill.Filler) error {
 	return err
 }
 
-// fillEncryption fills how a command that stores in the member's bucket encrypts.
-func fillEncryption(f *fill.Filler) (err error) {
-	l := &f.Member.Snapshots.Location
-	if !f.Given("s3-sse") {
-		err = errors.Join(takeS3(f, "s3-sse", l.S3.SSE), takeS3(f, "s3-sse-kms-key-id", l.S3.KMSKeyID))
+// fillServerSide fills how the S3 server encrypts what a command stores in the member's bucket.
+func fillServerSide(f *fill.Filler) error {
+	if f.Given("s3-sse") {
+		return nil
 	}
+	s3 := &f.Member.Snapshots.Location.S3
+	return errors.Join(takeS3(f, "s3-sse", s3.SSE), takeS3(f, "s3-sse-kms-key-id", s3.KMSKeyID))
+}
+
+// fillRecipients fills the public keys for which the member encrypts its backups.
+func fillRecipients(f *fill.Filler) error {
 	if unknown := f.Need("encrypt-to", "snapshot-encrypt-to"); unknown != nil {
 		return unknown
 	}
-	if f.Given("encrypt-to") || l.EncryptTo == "" {
-		return err
-	}
-	recipients := cmdline.Split(l.EncryptTo)
+	recipients := cmdline.Split(f.Member.Snapshots.Location.EncryptTo)
 	for i, recipient := range recipients {
 		if strings.HasPrefix(recipient, "/") { // the others are keys
 			path, failed := f.Member.Path(recipient)
@@ -144,7 +153,7 @@ func fillEncryption(f *fill.Filler) (err error) {
 			recipients[i] = path
 		}
 	}
-	return errors.Join(err, f.Set("encrypt-to", strings.Join(recipients, ",")))
+	return f.Set("encrypt-to", strings.Join(recipients, ","))
 }
 
 // fillIdentity fills the private key of a member that restores itself. Its file need only exist during a restore.

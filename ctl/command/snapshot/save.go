@@ -30,6 +30,9 @@ func (a *app) snapshotSave(p *source.Locations) *cobra.Command {
 after it is complete and has been read back. A manifest beside it describes its content. With
 --keep, old snapshots of the same cluster are then pruned, as "snapshot prune" does.
 
+If this machine's member encrypts its backups, the snapshot is encrypted for the same recipients.
+Without recipients, the command refuses a backup location whose newest backup is encrypted.
+
 Nothing is saved if the member's store is not a continuation of the snapshots in the backup
 location, for example because the member was started without its data.`,
 		Example: `  # Save a snapshot in a directory
@@ -49,7 +52,7 @@ location, for example because the member was started without its data.`,
 			if err != nil {
 				return err
 			}
-			place, err := p.Open(cmd.Context(), args[0])
+			place, err := p.OpenForWriting(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
