@@ -174,6 +174,7 @@ func TestDebianPackage(t *testing.T) {
 		"0755 0 usr/bin/keelson", "0755 0 usr/bin/keelsonctl", "0600 0 etc/default/keelson", "0644 0 usr/lib/systemd/system/keelson.service",
 		"0644 0 usr/lib/systemd/system/keelson-rehearse.service", "0644 0 usr/lib/systemd/system/keelson-rehearse.timer",
 		"0644 0 usr/lib/systemd/system/keelson-standby.service",
+		"0755 0 usr/lib/keelson/check-etcd-removal",
 		"0644 0 usr/lib/sysusers.d/keelson.conf", "0644 0 usr/lib/tmpfiles.d/keelson.conf",
 		"0644 0 usr/share/keelson/docs/operations.md", "0644 0 usr/share/keelson/docs/monitoring.md",
 		"0644 0 usr/share/keelson/docs/reference/backups.md",
@@ -197,7 +198,8 @@ func TestDebianPackage(t *testing.T) {
 			t.Errorf("the package's description lacks %q:\n%s", want, control["control"])
 		}
 	}
-	if settings := strings.TrimSpace(control["conffiles"]); settings != "/etc/default/keelson" {
+	want := []string{"/etc/default/keelson", "/etc/dpkg/dpkg.cfg.d/keelson"}
+	if settings := strings.Fields(control["conffiles"]); !slices.Equal(settings, want) {
 		t.Errorf("dpkg keeps the user's changes of %q", settings)
 	}
 }

@@ -48,7 +48,6 @@ var walks = map[string]map[string]func(*testing.T, *guide.Page){
 var onRealNodes = map[string][]string{
 	"docs/migrate.md": {
 		"One node", "Tell kubeadm", "etcd as a service", "Three nodes", "Roll back to etcd", "Move to keelson's unit",
-		"If a purge has deleted the data",
 	},
 	"docs/backup.md":            {"Back up to S3", "Rehearse a restore", "In etcd's unit", "kubeadm", "Regenerate the Pod manifests"},
 	"docs/reference/backups.md": {"Backup directories"},

@@ -4,33 +4,20 @@
 package node
 
 import (
-	"strings"
 	"testing"
 
 	"keelson.io/keelson/test/internal/guide"
 	"keelson.io/keelson/test/internal/rig"
 )
 
-// installEtcdPackage installs an etcd-server that stops and purges as Debian's does. Debian 12's own is etcd 3.4.
+// installEtcdPackage installs and starts Debian's etcd.
 func installEtcdPackage(t *testing.T, n *rig.Node) {
 	t.Helper()
-	for path, text := range map[string]string{
-		"lib/systemd/system/etcd.service": strings.Replace(etcdUnit, "ExecStart=", "EnvironmentFile=-/etc/default/%p\nExecStart=", 1),
-		"etc/default/etcd":                "ETCD_SNAPSHOT_COUNT=1000\n",
-		"DEBIAN/control":                  "Package: etcd-server\nVersion: 3.6\nArchitecture: all\nMaintainer: nobody\nDescription: etcd\n",
-		"DEBIAN/conffiles":                "/etc/default/etcd\n",
-		"DEBIAN/postinst":                 "#!/bin/sh\nuseradd --system etcd; systemctl daemon-reload; systemctl enable --now etcd\n",
-		"DEBIAN/prerm":                    "#!/bin/sh\nsystemctl stop etcd\n",
-		"DEBIAN/postrm":                   "#!/bin/sh\nsystemctl daemon-reload; if [ $1 = purge ]; then userdel etcd; rm -rf /var/lib/etcd; fi\n",
-	} {
-		n.Write(t, "etcd-server/"+path, text)
-	}
-	n.Run(t, `mkdir image; ctr --namespace k8s.io images mount `+rig.EtcdImage+` image
-install -D -t etcd-server/usr/local/bin image/usr/local/bin/etcd
+	n.Run(t, `apt install ./etcd-server.deb
 cp /dist/linux-amd64/etcdctl /usr/local/bin/
-chmod 755 etcd-server/DEBIAN/p*; chmod 600 etcd-server/etc/default/etcd
-dpkg-deb -Znone --build etcd-server
-apt install ./etcd-server.deb ./`+rig.Package)
+printf '%s\n' ETCD_SNAPSHOT_COUNT=1000 ETCD_LISTEN_METRICS_URLS=http://127.0.0.1:2381 >> /etc/default/etcd
+chmod 600 /etc/default/etcd
+systemctl restart etcd`)
 }
 
 // takeOverUnit follows the manual from etcd's package to encrypted backups in S3.
@@ -39,9 +26,10 @@ func takeOverUnit(t *testing.T) *maintained {
 	c := rig.Boot(t, 2)
 	m := &maintained{Node: c.Nodes[0]}
 	installEtcdPackage(t, m.Node)
+	m.Run(t, "apt install ./"+rig.Package)
 	takeover := guide.Read(t, "docs/migrate.md").Steps(t, "etcd as a service")[0][0]
 	refused(t, m.Node, "systemctl start --no-block keelson; sleep 1; "+takeover, "systemctl disable --now keelson")
-	m.Run(t, "systemctl disable --now keelson; "+takeover+" --dry-run |& grep 'apt purge etcd-server'")
+	m.Run(t, "systemctl disable --now keelson; "+takeover+" --dry-run |& grep 'init container'")
 	hangUp(t, m.Node, takeover)
 	wantServer(t, m.Node, rig.Keelson)
 
@@ -83,7 +71,11 @@ systemctl restart etcd`)
 
 	m.Run(t, "keelsonctl node stop; mount -t tmpfs none /var/lib/etcd")
 	refused(t, m.Node, "keelsonctl node start", "its disk is mounted")
-	m.Run(t, "umount /var/lib/etcd; keelsonctl node start; apt remove etcd-server")
+	m.Run(t, "umount /var/lib/etcd; keelsonctl node start")
+
+	// Up to 0.6.0, nothing prevented this removal.
+	m.Run(t, "chmod -x "+removalHook+"; apt remove etcd-server; chmod +x "+removalHook)
+	wantEtcdPackageKept(t, m.Node, "apt purge etcd-server")
 	m.doctorFails(t, "#move-to-keelsons-unit")
 	refused(t, m.Node, "keelsonctl node start", "ran keelson, and is gone")
 	wantRecordedByUpgrade(t, m.Node, "etcd.service")
@@ -137,20 +129,6 @@ rm -f /etc/systemd/system/etcd.service.d/keelsonctl-stopped.conf; systemctl daem
 	}
 	m.Run(t, restore)
 	m.survives(t, "the same restore, run anew")
-}
-
-// TestPurgeOfEtcd follows the manual after etcd's package has deleted the data.
-func TestPurgeOfEtcd(t *testing.T) {
-	t.Parallel()
-	m := takeOverUnit(t)
-	m.Run(t, "apt purge etcd-server; ! systemctl start keelson")
-	m.doctorFails(t, "#move-to-keelsons-unit")
-	m.Run(t, "cat backups.env >> /etc/default/keelson")
-	m.Follow(t, guide.Read(t, "docs/migrate.md").Steps(t, "If a purge has deleted the data")...)
-	refused(t, m.Node, "keelsonctl node start", "has no data")
-	m.Run(t, "keelsonctl snapshot restore --at latest --identity /share/key.txt --restart; systemctl enable keelson")
-	m.reboot(t)
-	m.survives(t, "the purge")
 }
 
 // TestTwoMembersOnPurpose installs the package on a node that runs keelson.service beside etcd's unit.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"keelson.io/keelson/ctl/host"
@@ -35,13 +36,23 @@ func (s *swap) finish(ctx context.Context) {
 	}
 }
 
+// Files of the packages etcd-server and keelson for Debian.
+const (
+	etcdPackageFile = "/var/lib/dpkg/info/etcd-server.list"
+	removalHookFile = "/usr/lib/keelson/check-etcd-removal"
+)
+
+// warnOfPackage is for a keelson that was installed without its package, whose hook keeps dpkg from removing etcd's.
 func (s *swap) warnOfPackage() {
+	if !fileutil.Exist(etcdPackageFile) || fileutil.Exist(removalHookFile) {
+		return
+	}
 	unit := s.node.Settings.Unit()
 	if s.program.Kind != datadir.Keelson || unit == nil || unit.Name == settings.KeelsonUnit {
 		return
 	}
 	s.Warn(fmt.Sprintf("the member still runs in %s, and 'apt purge etcd-server' would delete /var/lib/etcd, including keelson's data. "+
-		"Keep etcd's package installed, or follow %s before you remove it", unit.Name, settings.MoveGuide))
+		"Install keelson's package, which prevents that, or follow %s", unit.Name, settings.MoveGuide))
 }
 
 // setKubeadmImage waits for the last node: an upgrade would take over the others without the checks of this command.
@@ -52,7 +63,7 @@ func (s *swap) setKubeadmImage(ctx context.Context) {
 		return
 	}
 	others, err := s.node.NotKeelson(ctx)
-	if len(others) > 0 {
+	if len(others) > 0 && !kubeadmInstallsKeelson(ctx) {
 		s.node.Say("kubeadm-config will get the new image when this command finds keelson on all nodes. Still to migrate: %s.",
 			strings.Join(others, ", "))
 		return
@@ -65,6 +76,14 @@ func (s *swap) setKubeadmImage(ctx context.Context) {
 			"or set imageRepository to %s and imageTag to %s in etcd.local with: %s",
 			err, image.Repository, image.Tag, host.EditKubeadmConfig))
 	}
+}
+
+// kubeadmInstallsKeelson says whether the migration is over, so that a member that is down is not waited for.
+func kubeadmInstallsKeelson(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, kubeadmLimit)
+	defer cancel()
+	c, err := host.ReadKubeadmConfig(ctx)
+	return err == nil && c.NamesKeelson()
 }
 
 // resetKubeadmImage does not wait for the last node: an upgrade would take this one over again. The image of the

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package rig boots the nodes of test/node. A node is a container of runc with Debian's systemd as its first process,
-// containerd, and the kubelet and kubeadm of conda-forge. It has kubectl, helm, minio, curl, jq, openssl, age and
-// strace, and these directories:
+// containerd, and the kubelet and kubeadm of conda-forge. It has kubectl, helm, minio, curl, jq, openssl, age,
+// needrestart and strace, Debian 13's package of etcd as ~/etcd-server.deb, and these directories:
 //
 //	/dist        the files of the release, read-only; /root, where scripts begin, has links to them
 //	/manifests   those of the checkout, read-only

@@ -50,6 +50,13 @@ fails systemctl start keelson
 test ! -e /var/lib/keelson/data
 systemctl start etcd
 
+echo "== etcd's package can't be removed while keelson runs in its unit."
+member=$(pgrep -x keelson)
+fails apt purge etcd-server 2> refusal
+grep "Move to keelson's unit" refusal
+fails dpkg --remove etcd-server
+is "$member" pgrep -x keelson
+
 echo "== The rollback gives the data back to etcd."
 . ./roll-back
 is etcd ps -C etcd -o user=
