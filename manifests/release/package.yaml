@@ -39,6 +39,7 @@ contents:
   - {src: ../systemd/tmpfiles.conf, dst: /usr/lib/tmpfiles.d/keelson.conf, file_info: {mode: 0644}}
   - {src: hooks/dpkg.cfg, dst: /etc/dpkg/dpkg.cfg.d/keelson, type: config|noreplace, packager: deb, file_info: {mode: 0644}}
   - {src: hooks/check-etcd-removal.sh, dst: /usr/lib/keelson/check-etcd-removal, packager: deb, file_info: {mode: 0755}}
+  - {src: hooks/needrestart.conf, dst: /etc/needrestart/conf.d/keelson.conf, type: config|noreplace, file_info: {mode: 0644}}
   - {src: ../../LICENSE, dst: /usr/share/doc/keelson/copyright, file_info: {mode: 0644}}
   - {src: "${BIN}/THIRD-PARTY-LICENSES", dst: /usr/share/doc/keelson/THIRD-PARTY-LICENSES, expand: true, file_info: {mode: 0644}}
   # The documentation is needed most when the network is down. Minimal images of Ubuntu drop what is in /usr/share/doc.

@@ -198,7 +198,7 @@ func TestDebianPackage(t *testing.T) {
 			t.Errorf("the package's description lacks %q:\n%s", want, control["control"])
 		}
 	}
-	want := []string{"/etc/default/keelson", "/etc/dpkg/dpkg.cfg.d/keelson"}
+	want := []string{"/etc/default/keelson", "/etc/dpkg/dpkg.cfg.d/keelson", "/etc/needrestart/conf.d/keelson.conf"}
 	if settings := strings.Fields(control["conffiles"]); !slices.Equal(settings, want) {
 		t.Errorf("dpkg keeps the user's changes of %q", settings)
 	}

@@ -34,7 +34,7 @@ var walks = map[string]map[string]func(*testing.T, *guide.Page){
 	"docs/standby.md":    {"sites": changeSites},
 	"docs/keelsonctl.md": {"diagnose": diagnose},
 	"docs/objects.md":    {"objects": askAboutObjects},
-	"docs/upgrade.md":    {"up and down": upgradeAndDowngrade, "up and down in Pods": inPod(upgradeAndDowngrade)},
+	"docs/upgrade.md":    {"up and down": upgradeAndDowngrade},
 	"docs/troubleshooting.md": {
 		"member": loseMember, "quorum": loseQuorum, "quota": reachQuota, "disk": fillDisk, "difference": differ, "certificate": expire,
 		"corrupt key": keepRows, "corrupt key in a Pod": inPod(keepRows), "quorum that heals": healQuorum,

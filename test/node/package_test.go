@@ -52,10 +52,16 @@ func TestPackage(t *testing.T) {
 	n.Wait(t, "systemctl is-active keelson")
 	prints(t, n, getKept, "yes")
 
-	t.Log("A new package restarts keelson, with the settings that it has.")
+	t.Log("A new package restarts a member without peers, with the settings that it has.")
 	n.Run(t, "echo ETCD_LISTEN_METRICS_URLS=http://127.0.0.1:2381 >> /etc/default/keelson")
 	n.Run(t, "apt reinstall ./"+rig.Package)
 	n.Run(t, "curl -fsS http://127.0.0.1:2381/readyz")
+
+	t.Log("It does not restart a member that has got a peer, even one that its settings don't list.")
+	learner := n.Run(t, "/dist/linux-amd64/etcdctl member add n2 --learner --peer-urls http://127.0.0.1:2390 | awk 'NR == 1 { print $2 }'")
+	n.Wait(t, "keelsonctl sql --data-dir /var/lib/keelson/data 'SELECT peer_urls FROM members' | grep :2390")
+	wantRestartLeft(t, n, reinstall, "keelson.service")
+	n.Run(t, "/dist/linux-amd64/etcdctl member remove "+learner)
 
 	t.Log("The data outlive the package.")
 	n.Run(t, "apt remove keelson")

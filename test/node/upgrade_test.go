@@ -18,6 +18,16 @@ func checkRelease(t *testing.T, n *rig.Node, tag string) {
 	prints(t, n, "/proc/$(pgrep -x 'keelson|etcd')/exe --version | sed -n 's/^keelson Version: //p'", version)
 }
 
+// wantRestartLeft installs a package, and wants the restart of a member's unit to be left to the operator.
+func wantRestartLeft(t *testing.T, n *rig.Node, install, unit string) {
+	t.Helper()
+	defer undisturbed(t, n, "keelson")()
+	restart := "systemctl restart " + unit
+	follow(t, n, []guide.Step{{install}}, restart)
+	follow(t, n, []guide.Step{{"needrestart -r a"}}, "Service restarts being deferred", restart)
+	follow(t, n, []guide.Step{{"keelsonctl doctor | tr -s ' \\n' ' '"}}, "program "+n.Name+": the member still runs the old program", restart)
+}
+
 // TestUpgradePackage upgrades three members from 0.6.0. They then become the external etcd of a control plane, and go
 // back to 0.6.0 below it.
 func TestUpgradePackage(t *testing.T) {
@@ -38,9 +48,12 @@ func TestUpgradePackage(t *testing.T) {
 	members[0].Follow(t, upgrade[0])
 	for _, n := range members {
 		checkRelease(t, n, rig.PreviousTag)
-		n.Run(t, "apt install ./"+rig.Package)
-		checkRelease(t, n, rig.Tag) // the package has restarted it
+		wantRestartLeft(t, n, "apt install ./"+rig.Package, "keelson.service") // as an unattended upgrade does
+	}
+	for _, n := range members {
 		n.Follow(t, upgrade[1])
+		checkRelease(t, n, rig.Tag)
+		n.Run(t, "report=$(keelsonctl doctor); [[ $report != *'old program'* ]]")
 		prints(t, n, getKept, "yes")
 	}
 
@@ -63,11 +76,14 @@ func TestUpgradeAfterTakeover(t *testing.T) {
 	c := rig.Boot(t, 1)
 	c.AddPreviousRelease(t)
 	n := c.Nodes[0]
-	startEtcdUnit(t, n)
+	installEtcdPackage(t, n)
+	n.Run(t, "etcdctl put a 1")
 	n.Run(t, "apt install ./"+rig.PreviousPackage+"; keelsonctl migrate run --restart")
 	prints(t, n, "cat "+takeoverFile, "etcd.service")
 
-	n.Run(t, "apt install ./"+rig.Package+"; systemctl restart etcd")
+	wantRestartLeft(t, n, "apt install ./"+rig.Package, "etcd.service")
+	wantEtcdPackageKept(t, n, "apt purge etcd-server")
+	n.Run(t, "systemctl restart etcd")
 	checkRelease(t, n, rig.Tag)
 	n.Run(t, "! systemctl start keelson")
 	n.Run(t, "keelsonctl node stop --dry-run |& grep 'stop etcd.service'")
@@ -75,6 +91,7 @@ func TestUpgradeAfterTakeover(t *testing.T) {
 	n.Run(t, "keelsonctl migrate undo --restart; test ! -e "+takeoverFile)
 	wantServer(t, n, rig.Etcd)
 	prints(t, n, "etcdctl get a --print-value-only", "1")
+	n.Run(t, "apt purge etcd-server; test ! -e /var/lib/etcd")
 }
 
 // initOnExternal follows "keelson on other machines", with the certificates in /share.
@@ -90,8 +107,7 @@ install /share/server.key /etc/kubernetes/pki/apiserver-etcd-client.key`)
 	n.Run(t, "test ! -e /etc/kubernetes/manifests/etcd.yaml")
 }
 
-// TestUpgradeKubeadm upgrades a control plane from 0.6.0, and adds the patch for backups on the way. Then one node goes
-// back.
+// TestUpgradeKubeadm upgrades a control plane from 0.6.0, adds the patch for backups, and downgrades it again.
 func TestUpgradeKubeadm(t *testing.T) {
 	t.Parallel()
 	c := rig.Boot(t, 3)
@@ -107,33 +123,27 @@ func TestUpgradeKubeadm(t *testing.T) {
 	checkRefusedTags(t, first)
 
 	page := guide.ReadFor(t, "docs/upgrade.md", guide.ForPod)
+	change := func(step guide.Step, tag string) {
+		t.Helper()
+		for _, n := range c.Nodes {
+			besideWriters(t, c, n, []guide.Step{step})
+			checkRelease(t, n, tag)
+			prints(t, n, getKept, "yes")
+			n.Run(t, kubeadmConfig+" | grep -x ' *imageTag: "+tag+"'")
+			n.Run(t, "keelsonctl doctor | grep 'kubeadm-config specifies the same image'")
+		}
+	}
 	upgrade := page.Steps(t, "Upgrade")
 	first.Follow(t, upgrade[0])
-	commands := rig.Replace(upgrade[1], "v1.37.3", rig.KubernetesVersion+" --yes", "--patches", rig.UpgradeFlags+" --patches")
-	edit := commands[0]
-	onFirst := commands[1]
-	onOthers := commands[2]
-	check := commands[3]
-	first.Follow(t, guide.Step{tagEditor(rig.Tag), edit})
-	withBucket := startBucket(t, first)
-	for _, n := range c.Nodes {
-		n.Write(t, "/etc/keelson/s3-credentials", "[default]\naws_access_key_id = minioadmin\naws_secret_access_key = minioadmin\n")
-		n.Run(t, withBucket+" /manifests/backup/etcd1+json.yaml > /etc/kubernetes/patches/etcd1+json.yaml")
-		checkRelease(t, n, rig.PreviousTag)
-		command := onOthers
-		if n == first {
-			command = onFirst
-		}
-		n.Follow(t, guide.Step{command, check})
-		checkRelease(t, n, rig.Tag)
-		n.Run(t, "pgrep -ax etcd | grep -e --snapshot-schedule=")
-		prints(t, n, getKept, "yes")
-	}
+	checkRelease(t, first, rig.PreviousTag)
+	change(upgrade[1], rig.Tag)
 
-	last := c.Nodes[2]
-	last.Follow(t, page.Steps(t, "Downgrade")...)
-	checkRelease(t, last, rig.PreviousTag)
-	last.Wait(t, "kubectl -n kube-system get configmap kubeadm-config")
+	first.Write(t, "/etc/keelson/s3-credentials", "[default]\naws_access_key_id = minioadmin\naws_secret_access_key = minioadmin\n")
+	first.Run(t, startBucket(t, first)+" /manifests/backup/etcd1+json.yaml > /etc/kubernetes/patches/etcd1+json.yaml")
+	writeManifest(t, first)
+
+	change(page.Steps(t, "Downgrade")[0], rig.PreviousTag)
+	first.Run(t, "pgrep -ax etcd | grep -e --snapshot-schedule=")
 }
 
 // tagEditor returns the command after which "kubectl edit" sets keelson's tag.
@@ -152,4 +162,5 @@ func checkRefusedTags(t *testing.T, n *rig.Node) {
 			t.Errorf("kubeadm does not say %s of the tag %s: %v\n%s", want, tag, err, output)
 		}
 	}
+	n.Run(t, tagEditor(rig.PreviousTag)+"; kubectl -n kube-system edit configmap kubeadm-config")
 }

@@ -76,6 +76,7 @@ hashes and clocks, and checks certificates, alarms, backups and learners. It als
   - members that are missing or are waiting to start, and a split brain
   - what fills the store, and objects that are rewritten in a loop
   - backups that are missing or have stopped, and a backup directory that is temporary or not shared
+  - a member on this machine that still runs the old program after an upgrade
   - on a kubeadm node, different images in the ConfigMap kubeadm-config and the static Pod manifest
   - for etcd, how far back the WAL reaches, and which --max-wals would cover a day
 
@@ -179,6 +180,7 @@ func (a *app) examine(ctx context.Context, dir datadir.Dir) (*examination, error
 	if err := ctx.Err(); err != nil && !e.reachedHashes {
 		return nil, err
 	}
+	e.checkPrograms(dir)
 	e.dropFalseOKs()
 	slices.SortStableFunc(e.Findings, func(a, b finding) int {
 		return cmp.Compare(slices.Index(severity, a.Level), slices.Index(severity, b.Level))

@@ -30,6 +30,8 @@ type swap struct {
 	*migration
 	node *host.Node
 	job  *host.Job
+	// upgrade says that the store is already keelson's, so that the member only gets another version, newer or older.
+	upgrade bool
 }
 
 // runOnNode is run or undo with --restart.
@@ -57,7 +59,16 @@ func (m *migration) runOnNode(ctx context.Context, command string) error {
 		Check: s.check, Change: s.convert, Does: fmt.Sprintf("convert the store in %s for %s", node.Dir.Data, m.program.Kind),
 		FailureAdvice: "Fix the cause, or roll back with 'keelsonctl migrate undo --restart'.",
 	}
-	if m.program.Kind == datadir.Etcd {
+	if m.program.Kind == datadir.Keelson {
+		found, _ := node.Dir.Inspect(ctx) // it tells the kind also beside an error, and the checks report a fault
+		s.upgrade = found.Kind == datadir.Keelson
+	}
+	switch {
+	case s.upgrade:
+		s.job.Does = "check the store in " + node.Dir.Data
+		s.job.FailureAdvice = "Fix the cause, run the command again with the previous version of keelson, " +
+			"or roll back to etcd with 'keelsonctl migrate undo --restart'."
+	case m.program.Kind == datadir.Etcd:
 		s.job.FailureAdvice = "Fix the cause, or return to keelson with 'keelsonctl migrate run --restart'."
 	}
 	if !node.IsTakenOver() {
@@ -69,7 +80,6 @@ func (m *migration) runOnNode(ctx context.Context, command string) error {
 	}
 	if !m.dryRun {
 		s.finish(ctx)
-		m.noteStaleFile(s.target())
 	}
 	s.warnOfPackage()
 	if m.Output != cli.FormatTable {

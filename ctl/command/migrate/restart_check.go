@@ -47,6 +47,7 @@ func (s *swap) check(ctx context.Context) (err error) {
 	if len(trial.Removed) > 0 {
 		s.node.Say("these flags will be removed from the member, because etcd does not support them: %s", strings.Join(trial.Removed, " "))
 	}
+	s.noteStaleFile(s.target())
 	if running == nil {
 		return s.checkStopped(ctx)
 	}
@@ -55,6 +56,13 @@ func (s *swap) check(ctx context.Context) (err error) {
 
 // checkVersion refuses a keelson that could not open what this keelsonctl writes, and takes the version of an etcd.
 func (s *swap) checkVersion(trial *host.Trial) error {
+	if s.upgrade { // keelsonctl writes nothing
+		if isBefore(trial.KeelsonVersion, oldestKeelson) {
+			return fmt.Errorf("%s is keelson %s, but a member can only be downgraded as far as %s. Pass an image or binary of %[3]s or later",
+				trial, trial.KeelsonVersion, oldestKeelson)
+		}
+		return nil
+	}
 	if s.program.Kind == datadir.Keelson {
 		if isBefore(trial.KeelsonVersion, buildinfo.Version) {
 			return fmt.Errorf("%s is keelson %s, which is older than this keelsonctl (%s) and might be unable to open the migrated "+
@@ -76,7 +84,11 @@ func (s *swap) checkVersion(trial *host.Trial) error {
 	return nil
 }
 
-const oldestEtcd = "3.5.0"
+const (
+	oldestEtcd = "3.5.0"
+	// oldestKeelson is the first release that opens this release's stores, and runs in one cluster with it.
+	oldestKeelson = "0.6.0"
+)
 
 // isBefore is false if a text is no version.
 func isBefore(version, other string) bool {
@@ -89,7 +101,8 @@ func isBefore(version, other string) bool {
 func (s *swap) checkStopped(ctx context.Context) error {
 	found, err := s.source().describe(ctx)
 	// A keelson that has its files and no peer port hangs or crashes at its start. That is when one needs to roll back.
-	if errors.Is(err, disk.ErrHeld) && s.program.Kind == datadir.Etcd {
+	replacesKeelson := s.upgrade || s.program.Kind == datadir.Etcd
+	if errors.Is(err, disk.ErrHeld) && replacesKeelson {
 		return nil
 	}
 	if err != nil {
@@ -192,12 +205,11 @@ func (s *swap) checkAuthentication(ctx context.Context, versions map[string]stri
 
 // storeBytes returns the logical size of a running member's store. Only keelson knows its own: values share bytes.
 func (s *swap) storeBytes(ctx context.Context) (int64, error) {
+	if s.upgrade { // nothing is converted
+		return 0, nil
+	}
 	if s.program.Kind == datadir.Keelson {
 		info, err := os.Stat(s.node.Dir.Backend())
-		if errors.Is(err, os.ErrNotExist) { // the member is keelson's, and only its program changes
-			_, err = os.Stat(s.node.Dir.Store())
-			return 0, err
-		}
 		if err != nil {
 			return 0, err
 		}

@@ -4,6 +4,7 @@
 package migrate
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -11,6 +12,7 @@ import (
 	"keelson.io/keelson/ctl/host"
 	"keelson.io/keelson/ctl/settings"
 	"keelson.io/keelson/datadir"
+	"keelson.io/keelson/internal/buildinfo"
 	"keelson.io/keelson/server/options"
 )
 
@@ -35,6 +37,27 @@ func TestWarnsOfLastEtcd35(t *testing.T) {
 		s.warnOfLastEtcd35(test.agreed, test.members, test.versions)
 		if got := said.String(); !strings.Contains(got, test.want) || (got == "") != (test.want == "") {
 			t.Errorf("%+v: %q", test, got)
+		}
+	}
+}
+
+// TestOlderKeelson wants a downgrade to be possible, but no older keelson on a store that this keelsonctl writes.
+func TestOlderKeelson(t *testing.T) {
+	for _, test := range []struct {
+		upgrade bool
+		version string
+		refusal string
+	}{
+		{true, buildinfo.Version, ""},
+		{true, "0.6.0", ""},
+		{true, "0.5.0", "as far as 0.6.0"},
+		{false, buildinfo.Version, ""},
+		{false, "0.6.0", "older than this keelsonctl"},
+	} {
+		s := &swap{migration: &migration{program: host.Program{Kind: datadir.Keelson}}, upgrade: test.upgrade}
+		err := s.checkVersion(&host.Trial{KeelsonVersion: test.version})
+		if (err == nil) != (test.refusal == "") || !strings.Contains(fmt.Sprint(err), test.refusal) {
+			t.Errorf("%+v: %v", test, err)
 		}
 	}
 }

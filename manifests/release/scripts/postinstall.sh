@@ -52,7 +52,35 @@ record_takeovers() {
 	fi
 }
 
-# A new installation is not started: it would bootstrap a cluster before the settings are made. One that runs is restarted.
+# The member list is in the store that the process has open. The settings don't show members that were added later.
+service_is_only_member() {
+	pid=$(systemctl show --value -p MainPID keelson.service)
+	dir=$(readlink /proc/"$pid"/fd/* | sed -n 's,/member/snap/keelson\.db$,,p' | head -n 1)
+	[ -n "$dir" ] || return 1
+	members=$(timeout 30 /usr/bin/keelsonctl sql --data-dir "$dir" 'SELECT count(*) FROM members WHERE NOT removed' | tail -n 1)
+	[ "$members" = 1 ]
+}
+
+# Unattended upgrades run on all nodes at about the same time, so only the operator restarts a member that may have peers.
+restart_or_tell() {
+	if [ "$1" = keelson.service ] && service_is_only_member; then
+		# The start continues when the wait for it has ended.
+		timeout 90 systemctl try-restart keelson.service ||
+			echo "keelson is not ready yet after the upgrade. See: journalctl -u keelson" >&2
+	else
+		echo "keelson: $1 still runs the old program. On one node at a time, while all members are healthy, run: systemctl restart $1"
+	fi
+}
+
+units_that_run_keelson() {
+	for unit in $(systemctl list-units --plain --no-legend --type=service --state=running,start | cut -d ' ' -f 1); do
+		if systemctl show -p ExecStart -- "$unit" | grep -qE 'path=(/usr)?/bin/keelson '; then
+			echo "$unit"
+		fi
+	done
+}
+
+# A new installation is not started: it would bootstrap a cluster before the settings are made.
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
 	if systemctl -q is-active keelson.service; then
@@ -61,7 +89,7 @@ if [ -d /run/systemd/system ]; then
 		record_takeovers
 	fi
 	systemctl try-restart --no-block keelson-standby.service || true # it fails if the unit is masked
-	# Without a quorum, the start lasts until the other members are back. It continues when the wait for it has ended.
-	timeout 90 systemctl try-restart keelson.service ||
-		echo "keelson is not ready yet after the upgrade. See: journalctl -u keelson" >&2
+	for unit in $(units_that_run_keelson); do
+		restart_or_tell "$unit"
+	done
 fi
