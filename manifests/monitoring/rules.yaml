@@ -291,7 +291,7 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: 'A restore of the latest backup of {{ $labels.job }} would be refused, or would restore the wrong cluster.'
+      summary: 'A restore of the latest backup of {{ $labels.job }} would be refused.'
       runbook: docs/monitoring.md#keelsonbackupambiguous
 
   - alert: KeelsonBackupRehearsalFailed

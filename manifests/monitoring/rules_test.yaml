@@ -651,7 +651,7 @@ tests:
     exp_alerts:
     - exp_labels: {job: etcd, severity: warning}
       exp_annotations:
-        summary: A restore of the latest backup of etcd would be refused, or would restore the wrong cluster.
+        summary: A restore of the latest backup of etcd would be refused.
         runbook: docs/monitoring.md#keelsonbackupambiguous
   - {alertname: KeelsonBackupAmbiguous, eval_time: 47m}
 
