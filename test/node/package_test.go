@@ -62,6 +62,8 @@ func TestPackage(t *testing.T) {
 	n.Wait(t, "keelsonctl sql --data-dir /var/lib/keelson/data 'SELECT peer_urls FROM members' | grep :2390")
 	wantRestartLeft(t, n, reinstall, "keelson.service")
 	n.Run(t, "/dist/linux-amd64/etcdctl member remove "+learner)
+	n.Wait(t, "keelsonctl sql --data-dir /var/lib/keelson/data 'SELECT max(removed) FROM members' | grep -x 1")
+	n.Run(t, "before=$("+unitPID+"); "+reinstall+"; [ $("+unitPID+") != $before ]")
 
 	t.Log("The data outlive the package.")
 	n.Run(t, "apt remove keelson")

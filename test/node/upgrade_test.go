@@ -130,7 +130,7 @@ func TestUpgradeKubeadm(t *testing.T) {
 			checkRelease(t, n, tag)
 			prints(t, n, getKept, "yes")
 			n.Run(t, kubeadmConfig+" | grep -x ' *imageTag: "+tag+"'")
-			n.Run(t, "keelsonctl doctor | grep 'kubeadm-config specifies the same image'")
+			n.Wait(t, "keelsonctl doctor | grep 'kubeadm-config specifies the same image'")
 		}
 	}
 	upgrade := page.Steps(t, "Upgrade")
@@ -138,9 +138,12 @@ func TestUpgradeKubeadm(t *testing.T) {
 	checkRelease(t, first, rig.PreviousTag)
 	change(upgrade[1], rig.Tag)
 
-	first.Write(t, "/etc/keelson/s3-credentials", "[default]\naws_access_key_id = minioadmin\naws_secret_access_key = minioadmin\n")
-	first.Run(t, startBucket(t, first)+" /manifests/backup/etcd1+json.yaml > /etc/kubernetes/patches/etcd1+json.yaml")
-	writeManifest(t, first)
+	withBucket := startBucket(t, first)
+	for _, n := range c.Nodes {
+		n.Write(t, "/etc/keelson/s3-credentials", "[default]\naws_access_key_id = minioadmin\naws_secret_access_key = minioadmin\n")
+		n.Run(t, withBucket+" /manifests/backup/etcd1+json.yaml > /etc/kubernetes/patches/etcd1+json.yaml")
+		writeManifest(t, n)
+	}
 
 	change(page.Steps(t, "Downgrade")[0], rig.PreviousTag)
 	first.Run(t, "pgrep -ax etcd | grep -e --snapshot-schedule=")
