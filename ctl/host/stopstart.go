@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"keelson.io/keelson/ctl/settings"
 	"keelson.io/keelson/server/options"
 	"keelson.io/keelson/server/start"
 )
@@ -47,10 +46,10 @@ func (n *Node) Start(ctx context.Context) (*Result, error) {
 
 // wouldBootstrap says whether the member has no data, and no setting that makes it fetch them.
 func (n *Node) wouldBootstrap() bool {
-	if settings.HasData(n.Dir) {
+	if n.Dir.HasData() {
 		return false
 	}
-	if r := n.record; r != nil && r.Kept != "" && settings.HasData(n.Dir.Kept(r.Kept)) {
+	if r := n.record; r != nil && r.Kept != "" && n.Dir.Kept(r.Kept).HasData() {
 		putsBack := !r.Changed && n.member.isHeld()
 		return !putsBack
 	}

@@ -6,11 +6,8 @@ package settings
 import (
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
-
-	"keelson.io/keelson/datadir"
 )
 
 // MoveGuide has the steps from a unit that was taken over to keelson.service.
@@ -64,10 +61,4 @@ func (root machine) takenOver() (files []string) {
 
 func unitOfDropIn(path string) string {
 	return strings.TrimSuffix(filepath.Base(filepath.Dir(path)), ".d")
-}
-
-// HasData says whether a directory has a store or a WAL. A member that is about to join has only a WAL.
-func HasData(dir datadir.Dir) bool {
-	segments, _ := fs.Glob(os.DirFS(dir.WAL), "*.wal") // the pattern is valid
-	return len(segments) > 0 || exists(dir.Store()) || exists(dir.Backend())
 }
