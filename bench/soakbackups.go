@@ -36,7 +36,7 @@ type soakBackups struct {
 
 // startSoakBackups builds keelsonctl and the S3 server into bin, and starts the server for a peer.
 func startSoakBackups(ctx context.Context, bin, peer string) (*soakBackups, error) {
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateX25519Identity() //nolint:staticcheck // the kind of key that most users have
 	if err != nil {
 		return nil, err
 	}

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"testing"
 
-	"filippo.io/age"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/test/agekey"
 	"keelson.io/keelson/test/harness"
 )
 
@@ -129,7 +129,7 @@ func TestSettingsFill(t *testing.T) {
 // needs the settings for nothing else.
 func TestSaveTakesRecipients(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "key")
-	key, err := age.GenerateX25519Identity()
+	key, err := agekey.Generate()
 	if err != nil {
 		t.Fatal(err)
 	}

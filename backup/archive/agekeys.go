@@ -92,7 +92,7 @@ func parseRecipient(word string) (r age.Recipient, err error) {
 	case strings.HasPrefix(word, "ssh-"), strings.HasPrefix(word, "age1") && strings.Count(word, "1") > 1:
 		return nil, errors.New("contains an SSH key, a plugin key or a mistyped key. Only keys from age-keygen are supported")
 	case strings.HasPrefix(word, "age1"):
-		r, err = age.ParseX25519Recipient(word)
+		r, err = age.ParseX25519Recipient(word) //nolint:staticcheck // users have such keys
 	default:
 		return nil, errors.New("contains a word that is not an age public key. A key begins with age1, and a comment begins with #")
 	}

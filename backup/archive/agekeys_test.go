@@ -10,11 +10,13 @@ import (
 	"testing"
 
 	"filippo.io/age"
+
+	"keelson.io/keelson/test/agekey"
 )
 
 func newKey(t testing.TB) (private, public string) {
 	t.Helper()
-	key, err := age.GenerateX25519Identity()
+	key, err := agekey.Generate()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,8 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
 	"github.com/jonboulle/clockwork"
+
+	"keelson.io/keelson/test/agekey"
 )
 
 // ageKey is a key, and a file of it.
@@ -25,7 +26,7 @@ type ageKey struct{ private, public, file string }
 
 func newAgeKey(t *testing.T) ageKey {
 	t.Helper()
-	key, err := age.GenerateX25519Identity()
+	key, err := agekey.Generate()
 	noError(t, err)
 	k := ageKey{key.String(), key.Recipient().String(), filepath.Join(t.TempDir(), "key.txt")}
 	noError(t, os.WriteFile(k.file, []byte("# public key: "+k.public+"\n"+k.private+"\n"), 0o600))

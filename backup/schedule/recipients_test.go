@@ -10,14 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
+	"keelson.io/keelson/test/agekey"
 )
 
 func TestOtherRecipientsLeadToASnapshot(t *testing.T) {
 	f := newFixture(t)
 	file := filepath.Join(t.TempDir(), "recipients")
 	newKey := func() {
-		key, err := age.GenerateX25519Identity()
+		key, err := agekey.Generate()
 		if err == nil {
 			err = os.WriteFile(file, []byte(key.Recipient().String()), 0o600)
 		}

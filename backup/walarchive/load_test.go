@@ -17,6 +17,8 @@ import (
 
 	"filippo.io/age"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"keelson.io/keelson/test/agekey"
 )
 
 const foreignBytes = 16 * trustedBytes
@@ -83,7 +85,7 @@ func TestForeignFiles(t *testing.T) {
 
 // TestHugeRequests reads an entry that is larger than trustedBytes, also when it is compressed.
 func TestHugeRequests(t *testing.T) {
-	key, err := age.GenerateX25519Identity()
+	key, err := agekey.Generate()
 	if err != nil {
 		t.Fatal(err)
 	}

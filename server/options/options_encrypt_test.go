@@ -13,13 +13,15 @@ import (
 
 	"filippo.io/age"
 	"github.com/jonboulle/clockwork"
+
+	"keelson.io/keelson/test/agekey"
 )
 
 func TestEncryptionSettings(t *testing.T) {
 	var keys [2]*age.X25519Identity
 	for i := range keys {
 		var err error
-		if keys[i], err = age.GenerateX25519Identity(); err != nil {
+		if keys[i], err = agekey.Generate(); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -10,8 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"filippo.io/age"
-
+	"keelson.io/keelson/test/agekey"
 	"keelson.io/keelson/test/harness"
 	"keelson.io/keelson/test/internal/guide"
 )
@@ -60,7 +59,7 @@ func (n *node) startFollower(command string) *exec.Cmd {
 // newKey returns a key of age and its recipient, as lines of their files.
 func newKey(t *testing.T) (identity, recipient string) {
 	t.Helper()
-	key, err := age.GenerateX25519Identity()
+	key, err := agekey.Generate()
 	if err != nil {
 		t.Fatal(err)
 	}

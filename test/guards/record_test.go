@@ -20,6 +20,7 @@ import (
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
 
+	"keelson.io/keelson/test/agekey"
 	"keelson.io/keelson/test/harness"
 )
 
@@ -84,7 +85,7 @@ func recordRelease(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
-	key := must(age.GenerateX25519Identity())(t)
+	key := must(agekey.Generate())(t)
 	harness.WriteFile(t, in(keyFile), []byte(key.String()))
 	location := in(locationDir)
 	s := harness.Start(t, harness.PreviousKeelson, harness.Options{Args: backupFlags(t, location, in(keyFile))})

@@ -8,8 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"filippo.io/age"
-
+	"keelson.io/keelson/test/agekey"
 	"keelson.io/keelson/test/harness"
 )
 
@@ -20,7 +19,7 @@ func TestEncryptedBackups(t *testing.T) {
 	m := startMistakes(t, harness.KeepNoSecrets)
 	place := filepath.Join(t.TempDir(), "backups")
 	file := filepath.Join(t.TempDir(), "key.txt")
-	key, err := age.GenerateX25519Identity()
+	key, err := agekey.Generate()
 	if err == nil {
 		err = os.WriteFile(file, []byte(key.String()), 0o600)
 	}

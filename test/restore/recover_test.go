@@ -345,5 +345,5 @@ func killWhen(t *testing.T, cmd *exec.Cmd, reached func() bool) {
 		}
 	}
 	_ = cmd.Process.Kill() // it may have ended
-	<-ended
+	<-ended                //nolint:errcheck // the command was killed
 }

@@ -14,10 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
-
 	"keelson.io/keelson/backup/archive"
 	"keelson.io/keelson/backup/walarchive"
+	"keelson.io/keelson/test/agekey"
 	"keelson.io/keelson/test/harness"
 )
 
@@ -121,7 +120,7 @@ func awaitLine(t *testing.T, m *harness.Server, text string) {
 
 // TestOnlyMemberRestoresItself loses an encrypted member twice. The second backups have another cluster id.
 func TestOnlyMemberRestoresItself(t *testing.T) {
-	key, err := age.GenerateX25519Identity()
+	key, err := agekey.Generate()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,10 +10,10 @@ import (
 	"path/filepath"
 	"testing"
 
-	"filippo.io/age"
 	"github.com/jonboulle/clockwork"
 
 	"keelson.io/keelson/backup/archive"
+	"keelson.io/keelson/test/agekey"
 )
 
 // TestEncryptedShipping replaces the key of a member that runs. The new key alone reads the next snapshot and all of
@@ -22,7 +22,7 @@ func TestEncryptedShipping(t *testing.T) {
 	t.Parallel()
 	recipients := filepath.Join(t.TempDir(), "recipients")
 	newKey := func() *archive.Identities {
-		key, err := age.GenerateX25519Identity()
+		key, err := agekey.Generate()
 		if err != nil {
 			t.Fatal(err)
 		}

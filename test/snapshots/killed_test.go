@@ -17,8 +17,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"filippo.io/age"
-
+	"keelson.io/keelson/test/agekey"
 	"keelson.io/keelson/test/harness"
 )
 
@@ -121,7 +120,7 @@ func TestKilledReadersOfEncryptedBackups(t *testing.T) {
 // returns the file of the private key.
 func (g *gated) storeEncryptedSecrets() (identity string) {
 	g.Helper()
-	key, err := age.GenerateX25519Identity()
+	key, err := agekey.Generate()
 	must(g.T, err)
 	identity = filepath.Join(g.TempDir(), "identity")
 	swapFile(g.T, identity, key.String())

@@ -12,15 +12,14 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"filippo.io/age"
-
 	"keelson.io/keelson/backup/archive"
+	"keelson.io/keelson/test/agekey"
 	"keelson.io/keelson/test/harness"
 )
 
 func newRecipient(t *testing.T) string {
 	t.Helper()
-	key, err := age.GenerateX25519Identity()
+	key, err := agekey.Generate()
 	must(t, err)
 	return key.Recipient().String()
 }

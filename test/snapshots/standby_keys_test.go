@@ -13,8 +13,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"filippo.io/age"
 	"github.com/minio/minio-go/v7/pkg/signer"
+
+	"keelson.io/keelson/test/agekey"
 )
 
 // swapFile replaces a file in one step, because other processes read it at any time.
@@ -80,7 +81,7 @@ func TestStandbyTakesNewIdentity(t *testing.T) {
 	recipients := filepath.Join(t.TempDir(), "recipients")
 	identities := filepath.Join(t.TempDir(), "identities")
 	newKey := func() string {
-		key, err := age.GenerateX25519Identity()
+		key, err := agekey.Generate()
 		must(t, err)
 		swapFile(t, recipients, key.Recipient().String())
 		return key.String() + "\n"

@@ -1,0 +1,7 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package agekey makes the keys with which tests encrypt backups.
+//
+// Place on the request's path: none.
+package agekey
