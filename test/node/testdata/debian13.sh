@@ -52,7 +52,7 @@ systemctl start etcd
 
 echo "== etcd's package can't be removed while keelson runs in its unit."
 member=$(pgrep -x keelson)
-fails apt purge etcd-server 2> refusal
+fails apt purge etcd-server &> refusal
 grep "Move to keelson's unit" refusal
 fails dpkg --remove etcd-server
 is "$member" pgrep -x keelson
