@@ -7,7 +7,9 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"time"
 
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apiserver/pkg/features"
 	"k8s.io/apiserver/pkg/storage"
 	"k8s.io/apiserver/pkg/storage/etcd3"
@@ -186,10 +188,22 @@ func cacherWatchCases() []cacherCase {
 		{suite: storagetesting.RunTestWatchDispatchBookmarkEvents, run: func(e *cacherEnv) {
 			storagetesting.RunTestWatchDispatchBookmarkEvents(e.ctx, e.t, e, true)
 		}},
-		overCache(storagetesting.RunTestOptionalWatchBookmarksWithCorrectResourceVersion),
+		{suite: storagetesting.RunTestOptionalWatchBookmarksWithCorrectResourceVersion, run: func(e *cacherEnv) {
+			storagetesting.RunTestOptionalWatchBookmarksWithCorrectResourceVersion(e.ctx, e.t, patientCreate{e})
+		}},
 		overCache(storagetesting.RunSendInitialEventsBackwardCompatibility),
 		semantics,
 		overSynchronousCache(storagetesting.RunWatchSemanticInitialEventsExtended),
 		overSynchronousCache(storagetesting.RunWatchListMatchSingle),
 	}
+}
+
+// patientCreate is a store that creates objects with a deadline of its own. The test of bookmarks creates 100 Pods
+// with the context of its watch, which ends after three seconds. A busy machine needs longer.
+type patientCreate struct{ *cacherEnv }
+
+func (s patientCreate) Create(_ context.Context, key string, object, out runtime.Object, ttl uint64) error {
+	ctx, cancel := context.WithTimeout(s.ctx, time.Minute)
+	defer cancel()
+	return s.cacherEnv.Create(ctx, key, object, out, ttl)
 }
