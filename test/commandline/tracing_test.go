@@ -170,7 +170,7 @@ func requestTraces(t *testing.T, endpoint string) {
 }
 
 // streamStatus returns the status with which a stream has ended.
-var streamStatus = regexp.MustCompile(`rpc\.response\.status_code=string_value:"[A-Z]+"| status .*$|, SPAN_STATUS.*$`)
+var streamStatus = regexp.MustCompile(`rpc\.status_code=string_value:"[A-Z]+"| status .*$|, SPAN_STATUS.*$`)
 
 // TestTracing compares the spans with etcd's: names, parents and attributes.
 func TestTracing(t *testing.T) {
