@@ -45,6 +45,8 @@ var runHelp = help{
 starts keelson in the same static Pod or systemd unit. Without --restart, it converts the data
 directory of a stopped member. If the command is interrupted, run it again.
 
+If the member already runs keelson, --restart upgrades or downgrades it. See docs/upgrade.md.
+
 With one of these sources, the command bootstraps a new cluster in --to, and preserves revisions:
   kine:FILE   the SQLite datastore of a stopped k3s
   URL         a running cluster. The command keeps copying new writes until there has been none for
