@@ -46,7 +46,7 @@ func (l Lag) Store(ctx context.Context, place archive.Place) error {
 // RemoveLag removes the note of a backup location, if there is one.
 func RemoveLag(ctx context.Context, place archive.Place) error { return place.Remove(ctx, lagName) }
 
-// ReadLag returns the note of a backup location, or nil if there is none.
+// ReadLag returns the note of a backup location, or nil if the location has no note.
 func ReadLag(ctx context.Context, place archive.Place) *Lag {
 	body, err := place.Open(ctx, lagName)
 	if archive.IsUnreadable(err) {

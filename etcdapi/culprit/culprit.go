@@ -35,7 +35,7 @@ type Culprit struct {
 	// Refused says that the quota refuses its growth now.
 	Refused bool
 
-	// resource is Name without the object, the namespace and the prefix. A limit has none.
+	// resource is Name without the object, the namespace and the prefix. It is empty for a limit.
 	resource string
 	keys     keys
 	survey   *survey

@@ -158,7 +158,8 @@ func (i *inspection) findEncrypted(resource string, e metadata.Encryption, key s
 // add looks at one object.
 func (i *inspection) add(ctx context.Context, v versions.Version) {
 	resource := cli.ResourceName(v.Object.Group, v.Object.Resource)
-	// A key is needed as long as a stored value has it, also if the command can decrypt that value.
+	// kube-apiserver needs a key as long as a stored value is encrypted with it, even if this command can
+	// decrypt the value.
 	encryption, isEncrypted := metadata.EncryptionOf(v.Value)
 	if isEncrypted {
 		i.findEncrypted(resource, encryption, v.Key)
