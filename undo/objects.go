@@ -44,6 +44,8 @@ type Objects struct {
 	Histories map[string]*KeyHistory
 	// Related has objects as they are now, which a step may affect although it does not write them.
 	Related map[string]*KeyHistory
+	// Unreadable has those of Present.Areas that could not be read. Related then does not tell what they contain.
+	Unreadable map[Area]bool
 	// Load returns the object of a version that has its content. The contents may not all fit into memory. Several
 	// goroutines may call it.
 	Load func(*KeyHistory, *Version) (*unstructured.Unstructured, error)

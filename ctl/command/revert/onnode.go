@@ -22,7 +22,9 @@ import (
 // If the plan needs them, this file names the command that the user can run on the member's node instead.
 
 // nodeFlags select objects, and mean the same on every machine.
-var nodeFlags = []string{"by", "selector", "include", "exclude", "include-unknown", "force", "prune", "prefix"}
+var nodeFlags = []string{
+	"by", "selector", "include", "exclude", "include-unknown", "force", "prune", "prefix", "restore-status", "without-status",
+}
 
 // adviseNode says what the plan lacks on this machine, if the node may have it. err is the error with which the
 // planning has ended, or nil.

@@ -34,6 +34,7 @@ func (p *planInput) readPresent(ctx context.Context, cluster *applier) error {
 		_, _ = p.readRelated(ctx, p.ownSource(), q, all)
 	}
 	if p.From.IsBackup() { // which does not tell what exists
+		p.objects.Unreadable = needs.Areas
 		return nil
 	}
 	if needs.Disks {
@@ -42,11 +43,13 @@ func (p *planInput) readPresent(ctx context.Context, cluster *applier) error {
 				err)
 		}
 	}
+	p.objects.Unreadable = map[undo.Area]bool{}
 	for area := range needs.Areas {
 		plural, group, _ := strings.Cut(area.Resource, ".")
 		q := versions.Query{Selection: p.selectionOf(registry.Key{Group: group, Resource: plural, Namespace: area.Namespace}), Since: versions.Newest}
 		if _, err := p.readRelated(ctx, p.Source, q, all); errors.Is(err, rpctypes.ErrPermissionDenied) {
 			p.notes = append(p.notes, fmt.Sprintf("can't check the existing %s: %v", area.Resource, err))
+			p.objects.Unreadable[area] = true
 		} else if err != nil {
 			return err
 		}

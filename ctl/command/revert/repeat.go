@@ -19,7 +19,7 @@ var (
 	// ownFlags say what one command does.
 	ownFlags = []string{
 		"since", "to", "until", "by", "namespace", "all-namespaces", "selector", "include", "include-unknown", "force", "prune",
-		"apply", "dry-run", "partial", "reveal", "output",
+		"apply", "dry-run", "partial", "reveal", "output", "restore-status", "without-status",
 	}
 	clusterFlags = []string{"kubeconfig", "context"}
 	undoFlags    = []string{"exclude", "fallback", "other-cluster", "wait"}
