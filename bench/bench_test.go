@@ -41,7 +41,7 @@ func testRows(t *testing.T, peers string) {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	cfg, err := parse([]string{
 		"-rounds=1", "-duration=100ms", "-pods=600", "-many-pods=1200", "-nodes=10000", "-dir=" + dir,
-		"-watched-pods=200", "-wal-mb=1",
+		"-watched-pods=200", "-wal-mb=1", "-ctl-crds=5", "-ctl-objects=200",
 		"-real-pods=400", "-huge-pods=600", "-rest", "-rest-pods=300", "-rest-period=100ms", "-peers=" + peers,
 	}, io.Discard)
 	if err != nil {
@@ -117,7 +117,7 @@ func TestParseRefuses(t *testing.T) {
 	for _, args := range [][]string{
 		{"-rows=("}, {"-rounds=0"}, {"-duration=0s"}, {"-pods=-1"}, {"-nodes=1"}, {"surplus"}, {"-unknown"},
 		{"-real-pods=0"}, {"-watched-pods=0"}, {"-huge-pods=-1"}, {"-rest-pods=0"}, {"-rest-period=0s"}, {"-wear=-1s"},
-		{"-members=0"}, {"-volume-cache=warm,hot"},
+		{"-members=0"}, {"-ctl-crds=2"}, {"-ctl-objects=0"}, {"-volume-cache=warm,hot"},
 	} {
 		if _, err := parse(args, io.Discard); err == nil {
 			t.Errorf("%v was taken", args)

@@ -15,22 +15,24 @@ import (
 // document is an object of JSON. Its members are encoded in the order of their names, as kube-apiserver does it.
 type document = map[string]any
 
-// customResources makes the objects of three operators, in JSON. They are encoded in advance, because that takes
+// customKinds are the types of three operators.
+var customKinds = []struct {
+	group, kind, plural string
+	content             func(rng *rand.Rand, name string) (spec, status document)
+}{
+	{"delivery.example.com", "Application", "applications", application},
+	{"pki.example.com", "Certificate", "certificates", certificate},
+	{"network.example.com", "Route", "routes", route},
+}
+
+// customResources makes the objects of customKinds, in JSON. They are encoded in advance, because that takes
 // longer than a write. They have one version only.
 func customResources(_ context.Context, count int) (maker, error) {
-	kinds := []struct {
-		group, kind, plural string
-		content             func(rng *rand.Rand, name string) (spec, status document)
-	}{
-		{"delivery.example.com", "Application", "applications", application},
-		{"pki.example.com", "Certificate", "certificates", certificate},
-		{"network.example.com", "Route", "routes", route},
-	}
 	keys := make([][]byte, count)
 	values := make([][]byte, count)
 	for n := range count {
 		rng := rand.New(rand.NewPCG(uint64(n), 1))
-		k := kinds[n%len(kinds)]
+		k := customKinds[n%len(customKinds)]
 		namespace := fmt.Sprintf("team-%02d", rng.IntN(podNamespaces))
 		name := someName(rng) + "-" + strconv.Itoa(n)
 		spec, status := k.content(rng, name)

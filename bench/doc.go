@@ -53,6 +53,11 @@
 // with ten times as much. Their CPU time and memory are keelsonctl's: the most that was resident, with the pages of
 // files.
 //
+// The rows ctl-* time the commands of keelsonctl on a cluster with -ctl-crds CRDs and -ctl-objects objects, and on a
+// small one. Each object and CRD is written three times, with a compaction after each time (ctlcluster.go). Then the
+// member restarts, and a namespace with 20 objects is deleted. The undelete only prints its plan, because there is no
+// kube-apiserver. A result that is a CPU time is keelsonctl's. A peer NAME=PATH needs keelsonctl beside its binary.
+//
 // The other rows have no TLS, and most have values of 1 KiB or less.
 //
 // Absolute figures drift with the machine and the hour. So the peers take turns, round by round, each

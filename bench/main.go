@@ -31,6 +31,8 @@ type config struct {
 	pods        int  // of the rows on a usual store
 	manyPods    int  // of the rows on a big store
 	walMB       int  // of the rows with an etcd's WAL
+	ctlCRDs     int  // of the large cluster in the rows of keelsonctl
+	ctlObjects  int  // of that cluster
 	nodes       int  // whose Leases are renewed every 10 seconds
 	rest        bool // whether the rows of a cluster in steady state exist
 	restPods    int
@@ -87,6 +89,8 @@ func parse(args []string, out io.Writer) (config, error) {
 	flags.IntVar(&cfg.pods, "pods", 20_000, "objects of 1 KiB in a usual store")
 	flags.IntVar(&cfg.manyPods, "many-pods", 300_000, "objects of 1 KiB in a big store")
 	flags.IntVar(&cfg.walMB, "wal-mb", 320, "megabytes of WAL that keelsonctl replays for the peer etcd-wal")
+	flags.IntVar(&cfg.ctlCRDs, "ctl-crds", 250, "CRDs of 40 kB in the large cluster of the rows ctl-*")
+	flags.IntVar(&cfg.ctlObjects, "ctl-objects", 50_000, "objects in that cluster; the small cluster has a hundredth")
 	flags.IntVar(&cfg.nodes, "nodes", 130_000, "nodes that renew their Leases every 10 seconds")
 	flags.BoolVar(&cfg.rest, "rest", false, "add the rows of a large cluster in steady state, which take minutes for each peer")
 	flags.IntVar(&cfg.restPods, "rest-pods", 150_000, "Pods of 10.5 kB in that cluster")
@@ -139,6 +143,8 @@ func parse(args []string, out io.Writer) (config, error) {
 		return config{}, errors.New("-volume and -volume-limit must not be negative")
 	case cfg.soakDay < 10*time.Second:
 		return config{}, errors.New("-soak-day must be at least 10s")
+	case cfg.ctlCRDs < len(customKinds) || cfg.ctlObjects < 1:
+		return config{}, fmt.Errorf("-ctl-crds must be at least %d, and -ctl-objects must be positive", len(customKinds))
 	case cfg.members < 1:
 		return config{}, errors.New("-members must be positive")
 	case cfg.seeds < 0 || cfg.atOnce < 1:

@@ -21,6 +21,8 @@ const (
 	megabytes    unit = "MB"
 	timesAsFast  unit = "times as fast"
 	bytesWritten unit = "bytes"
+	bytesSent    unit = "bytes"
+	requestCount unit = "requests"
 )
 
 // row is a workload.
@@ -61,7 +63,8 @@ const fewPods = 1000
 
 // allRows are the workloads of a table, in its order.
 func allRows(cfg config) []row {
-	return slices.Concat(watchedRows(cfg), realRows(cfg), smallRows(cfg), logRows(cfg.manyPods), etcdWALRows(cfg.walMB), restRows(cfg), hugeRows(cfg))
+	return slices.Concat(watchedRows(cfg), realRows(cfg), smallRows(cfg), logRows(cfg.manyPods), etcdWALRows(cfg.walMB),
+		ctlRows(cfg), restRows(cfg), hugeRows(cfg))
 }
 
 // smallRows are the workloads with values of up to 1 KiB, without TLS.

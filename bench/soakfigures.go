@@ -160,6 +160,17 @@ func (s *server) metrics(ctx context.Context, i int) (map[string]float64, error)
 	return series, nil
 }
 
+// metric returns the sum of the first member's series with a name.
+func (s *server) metric(ctx context.Context, name string) (sum float64, err error) {
+	all, err := s.metrics(ctx, 0)
+	for series, value := range all {
+		if family, _, _ := strings.Cut(series, "{"); family == name {
+			sum += value
+		}
+	}
+	return sum, err
+}
+
 // get returns a page of member i.
 func (s *server) get(ctx context.Context, i int, path string) (string, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.places[i].url(s.addresses[i])+path, nil)

@@ -233,15 +233,11 @@ func (r *volumeRun) prepare(ctx context.Context) (err error) {
 }
 
 // findTool builds etcdutl or keelsonctl, unless the peer is a binary that has keelsonctl beside it.
-func (r *volumeRun) findTool(ctx context.Context) error {
+func (r *volumeRun) findTool(ctx context.Context) (err error) {
 	if r.isEtcd() {
 		r.tool = filepath.Join(r.cfg.dir, "etcdutl")
 		return runToEnd(ctx, "go", "build", "-C", "..", "-o", r.tool, "go.etcd.io/etcd/etcdutl/v3")
 	}
-	if binary, err := os.Readlink(r.peer.binary); err == nil {
-		r.tool = filepath.Join(filepath.Dir(binary), "keelsonctl")
-		return nil
-	}
-	r.tool = filepath.Join(r.cfg.dir, "keelsonctl")
-	return buildKeelsonctl(ctx, r.cfg.dir)
+	r.tool, err = r.peer.keelsonctl(ctx)
+	return err
 }

@@ -29,17 +29,6 @@ func (s *volumeStep) serveForStep(ctx context.Context, flags ...string) error {
 	return errors.Join(s.setSpeed(cloudSpeed), s.removeLearner(ctx), s.coolDown())
 }
 
-// metric returns the sum of the first member's series of that name.
-func (s *volumeStep) metric(ctx context.Context, name string) (sum float64, err error) {
-	all, err := s.server.metrics(ctx, 0)
-	for series, value := range all {
-		if family, _, _ := strings.Cut(series, "{"); family == name {
-			sum += value
-		}
-	}
-	return sum, err
-}
-
 // change runs work at full speed, and notes the size of the store after it. It keeps the WAL short, because a cluster's
 // last entries are small, unlike those of the load.
 func (s *volumeStep) change(ctx context.Context, work func(context.Context, *client) error) error {
@@ -65,7 +54,7 @@ func (s *volumeStep) load(ctx context.Context) error {
 	if err := s.change(ctx, s.store.fill); err != nil {
 		return err
 	}
-	history, err := s.metric(ctx, "keelson_history_bytes")
+	history, err := s.server.metric(ctx, "keelson_history_bytes")
 	s.result = &volumeResult{row: "load", took: time.Since(began)}
 	err = errors.Join(err, s.close())
 	s.result.note("store: %d MB; history: %.0f MB", s.storeBytes/1e6, history/1e6)
@@ -358,8 +347,8 @@ func (s *volumeStep) catchUp(ctx context.Context, m place) error {
 
 // countSnapshots does not fail the step for a second snapshot, so that doctor still runs.
 func (s *volumeStep) countSnapshots(ctx context.Context) error {
-	sent, sentErr := s.metric(ctx, "etcd_network_snapshot_send_success")
-	broken, brokenErr := s.metric(ctx, "etcd_network_snapshot_send_failures")
+	sent, sentErr := s.server.metric(ctx, "etcd_network_snapshot_send_success")
+	broken, brokenErr := s.server.metric(ctx, "etcd_network_snapshot_send_failures")
 	if err := errors.Join(sentErr, brokenErr); err != nil {
 		return err
 	}
