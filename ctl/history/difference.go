@@ -8,12 +8,12 @@ import (
 	"fmt"
 	"slices"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"keelson.io/keelson/ctl/render"
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/registry"
+	metadata "keelson.io/keelson/registry/object"
 	"keelson.io/keelson/registry/object/manifest"
 	"keelson.io/keelson/undo"
 	"keelson.io/keelson/undo/nature"
@@ -56,37 +56,46 @@ func (o *Reader) Compare(both [2]*unstructured.Unstructured, names [2]string) (s
 // status names a field, and the subresource through which controllers write that field.
 const status = "status"
 
-// Describe returns the details of a write whose manager is set. It takes the values before and after the write, each of
-// which may be nil.
+// Describe returns the details of a write that WriteOf has returned. It takes the values before and after the write,
+// each of which may be nil.
 func Describe(key registry.Key, e *Edit, before, after []byte) Details {
-	d := Details{ByController: IsRoutine(key)}
-	value := after
-	if e.Operation == "delete" {
-		value = before
+	return describe(key, e, newState(before), newState(after))
+}
+
+func describe(key registry.Key, e *Edit, before, after *state) Details {
+	d := Details{
+		ByController: IsRoutine(key), HasBefore: before.value != nil, WasTerminating: before.isTerminating(), Terminating: after.isTerminating(),
 	}
-	object, err := manifest.Metadata(value)
-	if err != nil { // what can't be read may be the mistake
+	// A deletion ends each Pod and each Job, so the version before it says more.
+	beginsDeletion := !d.WasTerminating && (d.Terminating || e.Operation == "delete")
+	subject := after
+	if e.Operation == "delete" || (beginsDeletion && before.metadata() != nil) {
+		subject = before
+	}
+	object := subject.metadata()
+	if object == nil { // what can't be read may be the mistake
 		return d
 	}
+	d.Nature = nature.Of(key.Group, key.Resource, object)
+	if d.Nature == nature.Declared && !subject.isTerminating() && (beginsDeletion || after.isLast) {
+		d.Finished = hasFinished(key, subject)
+	}
+	d.GrantsAccess = nature.GrantsAccess(key.Group, key.Resource, object)
 	_, d.Release = nature.HelmRelease(object)
 	w := nature.Write{Group: key.Group, Resource: key.Resource, Object: object, Creates: e.Operation == "create"}
 	w.Managers, w.Unnamed = e.NamedManagers()
 	if e.Operation == "update" {
-		byOthers := slices.ContainsFunc(w.Managers, func(manager string) bool { return !lastWroteStatus(object, manager) })
-		// "kubectl scale" leaves no time in the managed fields, so it may be taken for the status's last writer.
-		if !byOthers && hasNewGeneration(before, object) {
-			w.Unnamed = true
-		}
 		// The first two cases are most writes of a cluster. Decoding them would make a load several times slower.
 		switch {
-		case !byOthers && !w.Unnamed:
+		case e.throughStatus:
 			d.Summary = status
 		case w.IsReplaceable() && w.ByControlPlane():
 		default:
-			d.Summary = undo.Few(changedFields(before, after))
+			w.Fields = before.changesTo(after, render.Changes)
+			d.Summary = undo.Few(w.Fields)
 		}
 		// Without the subresource, the status is a field like any other.
-		hasSubresource := slices.ContainsFunc(object.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return e.Subresource == status })
+		hasSubresource := slices.ContainsFunc(after.entries, func(e metadata.Entry) bool { return e.Subresource == status })
 		d.StatusOnly = hasSubresource && d.Summary == status
 	}
 	d.ByController = d.ByController || d.StatusOnly || w.ByControlPlane()
@@ -98,31 +107,12 @@ func IsRoutine(k registry.Key) bool {
 	return nature.OfResource(k.Group, k.Resource) == nature.Record && IsEventOrLease(k.Resource)
 }
 
-// lastWroteStatus says whether a manager has written the status later than anything else.
-func lastWroteStatus(o *metav1.PartialObjectMetadata, manager string) bool {
-	return slices.ContainsFunc(o.ManagedFields, func(e metav1.ManagedFieldsEntry) bool {
-		wroteLater := func(other metav1.ManagedFieldsEntry) bool {
-			return other.Manager == manager && other.Subresource != status && !other.Time.Before(e.Time)
-		}
-		return e.Manager == manager && e.Subresource == status && !slices.ContainsFunc(o.ManagedFields, wroteLater)
-	})
-}
-
-// hasNewGeneration says whether a write is known to have changed the generation, which no write of a status does.
-func hasNewGeneration(before []byte, after *metav1.PartialObjectMetadata) bool {
-	if after.Generation <= 1 {
+// hasFinished says whether an object has run to its end. That takes the whole object, so other types are not decoded.
+func hasFinished(k registry.Key, s *state) bool {
+	mayRun := k.Resource == "jobs" || k.Resource == "pods" || nature.OfResource(k.Group, k.Resource) == nature.Custom
+	if !mayRun || s.content() == nil {
 		return false
 	}
-	old, err := manifest.Metadata(before)
-	return err == nil && old.Generation != after.Generation
-}
-
-// changedFields returns nothing if a value can't be read.
-func changedFields(before, after []byte) []string {
-	old, errOld := manifest.DecodeContent(before)
-	now, errNow := manifest.DecodeContent(after)
-	if cmp.Or(errOld, errNow) != nil {
-		return nil
-	}
-	return render.Changes(old, now)
+	reason := manifest.LeftOut(s.content())
+	return reason == manifest.Finished || reason == manifest.Taken
 }

@@ -88,7 +88,6 @@ func TestWhatIsByAController(t *testing.T) {
 		"an owner without managers":     {"delete", "secrets/shop/key", deletion, "", true, ""},
 		"an edit of a ReplicaSet":       {"update", "replicasets.apps/shop/web-1", "kubectl-edit", controllerManager + " kubectl-edit", true, "spec"},
 		"Helm right after a status":     {"update", deployment, "helm or " + controllerManager, deployed, false, "spec"},
-		"kubectl scale after a status":  {"update", deployment, controllerManager, deployed + " kubectl/scale", false, "spec"},
 		"a status without subresource":  {"update", "dbs.example.com/shop/db", "kubectl-edit", "kubectl-edit", false, "status"},
 	}
 	for name, d := range routine {

@@ -40,6 +40,9 @@ type Reader struct {
 	From   source.Opened
 	Source versions.Source
 
+	// Late has the resources whose histories begin later than the others, as of the last CheckHistory.
+	Late Short
+
 	periods map[string]part // that were read since the last CheckHistory, by resource
 	// nonEmpty has the namespaces in which a read has found something.
 	nonEmpty map[string]bool

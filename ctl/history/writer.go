@@ -13,6 +13,8 @@ import (
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/versions"
 	metadata "keelson.io/keelson/registry/object"
+	"keelson.io/keelson/registry/object/manifest"
+	"keelson.io/keelson/undo/nature"
 )
 
 // Edit is a write of an object.
@@ -28,6 +30,8 @@ type Edit struct {
 	Fields      []string  `json:"fields,omitempty"`
 	Size        int       `json:"size"`
 	Details     `json:"-"`
+
+	throughStatus bool // the manager is known to have written the subresource status
 }
 
 // Details are what people are told about a write, beyond its JSON. They cost time, so they are set only on request.
@@ -36,6 +40,18 @@ type Details struct {
 	Release      string // of Helm
 	StatusOnly   bool
 	ByController bool // a status, an Event, a Lease, or the routine work of the control plane
+
+	// Nature is that of the object, before its deletion began. It is nature.Custom if the object can't be read.
+	Nature nature.Nature
+	// Finished says that the object has run, as a Job, and would run again. It is only set for the last write of an
+	// object, and for the write that begins its deletion.
+	Finished bool
+	// GrantsAccess says that the object is a role, a binding or a token.
+	GrantsAccess bool
+	// WasTerminating and Terminating say that the deletion of the object had begun before the write, and after it.
+	WasTerminating, Terminating bool
+	// HasBefore says that the source has the content from before the write.
+	HasBefore bool
 }
 
 // either separates the names of managers if any one of them may have written.
@@ -66,46 +82,91 @@ const (
 
 // WriteOf returns what a version and its Before tell about the write.
 func WriteOf(v versions.Version) Edit {
-	w, after := WithEntries(v)
-	w.Attribute(entriesOf(v.Before), after)
+	w := editOf(v)
+	w.attribute(newState(v.Before), newState(v.Value))
 	return w
 }
 
-// WithEntries returns a write, and the managed fields after it. If there is no readable object, they are nil, and the
-// manager is final.
-func WithEntries(v versions.Version) (Edit, []metadata.Entry) {
-	w := editOf(v)
-	after, err := metadata.Entries(v.Value)
+// attribute sets Manager.
+func (w *Edit) attribute(before, after *state) {
 	switch {
-	case v.Deleted:
+	case w.Operation == "delete":
 		w.Manager = deletions
-	case errors.Is(err, metadata.ErrEncrypted):
+	case errors.Is(after.err, metadata.ErrEncrypted):
 		w.Manager = encrypted
-	case err != nil:
+	case after.entries == nil:
 		w.Manager = UnknownWriter
+	default:
+		writers := w.writers(before, after)
+		if w.Time.IsZero() && len(writers) > 0 && writers[0].Seconds != 0 {
+			w.Time = time.Unix(writers[0].Seconds, 0)
+		}
+		w.Manager = WriterNames(writers)
+		w.throughStatus = len(writers) > 0 && !slices.ContainsFunc(writers, isNotForStatus)
 	}
-	return w, after
 }
 
-// Attribute sets Manager. It compares the managed fields before and after the write. before is nil if they are not
-// known.
-func (w *Edit) Attribute(before, after []metadata.Entry) {
-	if after == nil {
-		return
-	}
+// writers returns the entries of the managers that may have written. The times in the managed fields tell most writers,
+// and are cheap to read. Otherwise the changed fields decide, because whoever sets a field takes it from all others.
+func (w *Edit) writers(before, after *state) []metadata.Entry {
+	old := before.entries
 	if w.Operation == "create" {
-		before = []metadata.Entry{}
+		old = []metadata.Entry{}
+	}
+	if old != nil && slices.Equal(old, after.entries) {
+		return confirmed(metadata.Suspects(after.entries, w.Time), before, after)
 	}
 	at := w.Time
 	if w.Approximate {
 		at = time.Time{}
 	}
-	writers := metadata.Writers(before, after, at)
-	if w.Time.IsZero() && len(writers) > 0 && writers[0].Seconds != 0 {
-		w.Time = time.Unix(writers[0].Seconds, 0)
+	writers := metadata.Writers(old, after.entries, at)
+	if len(writers) > 1 {
+		if found := owners(writers, after, before.changesTo(after, manifest.Changes)); len(found) > 0 {
+			return found
+		}
 	}
-	w.Manager = WriterNames(writers)
+	return writers
 }
+
+// confirmed returns those of the suspects of a write that the changed fields name.
+func confirmed(suspects []metadata.Entry, before, after *state) []metadata.Entry {
+	if !slices.ContainsFunc(suspects, metadata.Entry.HasFields) {
+		return suspects
+	}
+	// Controllers often write a status twice within a second, so that case must not need the whole objects.
+	reporters := slices.DeleteFunc(slices.Clone(suspects), isNotForStatus)
+	if len(reporters) == 1 && metadata.SameButStatus(before.value, after.value) {
+		return reporters
+	}
+	changed := before.changesTo(after, manifest.Changes)
+	if len(changed) == 0 { // the values may be masked
+		return suspects
+	}
+	return owners(suspects, after, changed)
+}
+
+// owners returns the entries of the one candidate that owns most of the changed fields, or nothing.
+func owners(candidates []metadata.Entry, after *state, changed []string) []metadata.Entry {
+	if len(changed) == 0 {
+		return nil
+	}
+	object, err := manifest.Decode(after.value)
+	if err != nil {
+		return nil
+	}
+	var managers []string
+	for _, e := range candidates {
+		managers = append(managers, e.Manager)
+	}
+	owner := manifest.Owner(object, managers, changed)
+	if owner == "" {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(candidates), func(e metadata.Entry) bool { return e.Manager != owner })
+}
+
+func isNotForStatus(e metadata.Entry) bool { return e.Subresource != status }
 
 // WriterNames returns the managers of which one has written. An object may have no managed fields.
 func WriterNames(writers []metadata.Entry) string {
@@ -131,15 +192,6 @@ func (w *Edit) NamedManagers() (named []string, unnamed bool) {
 // MayBeBy says whether a manager has written, or may have.
 func (w *Edit) MayBeBy(manager string) bool {
 	return slices.Contains(w.Managers(), manager)
-}
-
-// entriesOf returns the managed fields in a value, or nil if there is no readable object.
-func entriesOf(value []byte) []metadata.Entry {
-	entries, err := metadata.Entries(value)
-	if err != nil {
-		return nil
-	}
-	return entries
 }
 
 // Clock returns the time in the local zone, with a date unless it is today's. An approximate time begins with a tilde.

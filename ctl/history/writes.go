@@ -4,19 +4,15 @@
 package history
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-
 	"keelson.io/keelson/ctl/render"
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/registry"
-	metadata "keelson.io/keelson/registry/object"
 	"keelson.io/keelson/registry/object/manifest"
 )
 
@@ -126,7 +122,7 @@ func (o *Reader) WritesOf(ctx context.Context, r Reference) (writes []Edit, peri
 type pairing struct {
 	WriteOptions
 	fields  bool                       // find the changed fields, too
-	before  map[versionID]state        // after a write, by the next version
+	before  map[versionID]*state       // after a write, by the next version
 	waiting map[versionID]pendingWrite // writes whose previous version has not come yet
 	fn      func(Edit)
 
@@ -134,7 +130,7 @@ type pairing struct {
 }
 
 func newPairing(fn func(Edit)) *pairing {
-	return &pairing{before: map[versionID]state{}, waiting: map[versionID]pendingWrite{}, fn: fn}
+	return &pairing{before: map[versionID]*state{}, waiting: map[versionID]pendingWrite{}, fn: fn}
 }
 
 // versionID identifies a version in the store.
@@ -143,25 +139,19 @@ type versionID struct {
 	revision int64
 }
 
-// state is what a version tells about the object. All is nil if the object can't be read.
-type state struct {
-	entries []metadata.Entry // the managed fields
-	match   match
-	// content is nil, too, unless the changed fields are to be found, and value unless those or the details are.
-	content *unstructured.Unstructured
-	value   []byte
-}
-
 // pendingWrite is a write with the state after it.
 type pendingWrite struct {
 	Edit
 	key   registry.Key
-	after state
+	after *state
 }
 
 // add adds a version. It passes a write to fn when the versions before and after it are known.
 func (p *pairing) add(v versions.Version) error {
-	w, after := p.read(v)
+	w := editOf(v)
+	after := newState(v.Value)
+	after.match = p.Labels.match(v.Value)
+	after.isLast = v.Next == 0
 	if next := (versionID{v.Key, v.Next}); v.Next != 0 {
 		if pending, ok := p.waiting[next]; ok {
 			delete(p.waiting, next)
@@ -177,56 +167,38 @@ func (p *pairing) add(v versions.Version) error {
 	plainDeletion := v.Deleted && p.Labels == nil && !p.Details
 	switch {
 	case v.Earlier || v.Assumed:
-	case known || v.Created || plainDeletion:
+	case known:
 		p.pass(pendingWrite{w, v.Object, after}, before)
+	case v.Created || plainDeletion:
+		p.pass(pendingWrite{w, v.Object, after}, &state{})
 	default:
 		p.waiting[here] = pendingWrite{w, v.Object, after}
 	}
 	return nil
 }
 
-func (p *pairing) read(v versions.Version) (Edit, state) {
-	w, entries := WithEntries(v)
-	after := state{entries: entries, match: p.Labels.match(v.Value)}
-	if p.Details {
-		after.value = v.Value
-	}
-	if p.fields && entries != nil {
-		if content, err := manifest.DecodeContent(v.Value); err == nil {
-			after.content = content
-			after.value = v.Value
-		}
-	}
-	return w, after
-}
-
 // finish passes the writes whose previous versions have not come.
 func (p *pairing) finish() {
 	for _, pending := range p.waiting {
-		p.pass(pending, state{})
+		p.pass(pending, &state{})
 	}
 }
 
 // pass compares the states before and after a write, and passes the write to fn.
-func (p *pairing) pass(w pendingWrite, before state) {
+func (p *pairing) pass(w pendingWrite, before *state) {
 	if best := max(before.match, w.after.match); best != matches {
 		if best == unknown {
 			p.undecided++
 		}
 		return
 	}
-	w.Attribute(before.entries, w.after.entries)
-	if before.content != nil && w.after.content != nil && w.Operation == "update" {
-		w.Fields = manifest.Changes(before.content, w.after.content)
-		w.Summary = strings.Join(render.Changes(before.content, w.after.content), ", ")
-		if managers := w.Managers(); len(managers) > 1 {
-			if object, err := manifest.Decode(w.after.value); err == nil {
-				w.Manager = cmp.Or(manifest.Owner(object, managers, w.Fields), w.Manager)
-			}
-		}
+	w.attribute(before, w.after)
+	if p.fields && w.Operation == "update" {
+		w.Fields = before.changesTo(w.after, manifest.Changes)
+		w.Summary = strings.Join(before.changesTo(w.after, render.Changes), ", ")
 	}
 	if p.Details {
-		w.Details = Describe(w.key, &w.Edit, before.value, w.after.value)
+		w.Details = describe(w.key, &w.Edit, before, w.after)
 	}
 	p.fn(w.Edit)
 }

@@ -17,7 +17,7 @@ import (
 
 // Entry is a short form of an entry of an object's managed fields.
 type Entry struct {
-	Manager string
+	Manager, Subresource string
 	// Seconds since 1970 at which the manager wrote last; 0 for writes through the subresource scale.
 	Seconds int64
 	// id is what kube-apiserver tells entries apart by, and fields are those that the manager owns: a hash, and its
@@ -25,6 +25,9 @@ type Entry struct {
 	id, fields uint64
 	size       int
 }
+
+// HasFields says whether the entry lists the fields that its manager owns.
+func (e Entry) HasFields() bool { return e.size > 0 }
 
 var seed = maphash.MakeSeed()
 
@@ -53,7 +56,7 @@ func Entries(value []byte) (entries []Entry, err error) {
 
 func newEntry(manager string, seconds int64, id [3]string, fields []byte) Entry {
 	return Entry{
-		Manager: manager, Seconds: seconds, size: len(fields), fields: maphash.Bytes(seed, fields),
+		Manager: manager, Subresource: id[2], Seconds: seconds, size: len(fields), fields: maphash.Bytes(seed, fields),
 		id: maphash.Comparable(seed, [4]string{manager, id[0], id[1], id[2]}),
 	}
 }
@@ -166,7 +169,9 @@ func Writers(before, after []Entry, at time.Time) []Entry {
 	case before == nil && at.IsZero():
 		return newest(after)
 	case before == nil:
-		return recent(after, at)
+		return Suspects(after, at)
+	case hasRestored(slices.Concat(written, grown), before, at):
+		return []Entry{{}}
 	case len(written) > 0:
 		return newest(written)
 	case len(grown) > 0:
@@ -176,6 +181,28 @@ func Writers(before, after []Entry, at time.Time) []Entry {
 		return append(newest(slices.DeleteFunc(shrunk, func(e Entry) bool { return !e.wroteAt(at) })), Entry{})
 	}
 	return recent(after, at) // a manager has written the same fields twice within a second
+}
+
+// Suspects returns the entries of the managers that may have made a write which left all entries as they were. Such a
+// manager has written the same fields twice within a second, or has set the replicas again. But Kubernetes records no
+// manager at all for some writes, such as a Pod's binding, so only the changed fields can confirm a suspect.
+func Suspects(entries []Entry, at time.Time) []Entry {
+	suspects := recent(entries, at)
+	for _, e := range entries {
+		if e.Subresource == "scale" && !slices.Contains(suspects, e) { // it has no time that could rule it out
+			suspects = append(suspects, e)
+		}
+	}
+	return suspects
+}
+
+// hasRestored says whether a write has brought an entry with an earlier time. An undo, or a tool for backups, has then
+// given fields back to their old manager, which has not written.
+func hasRestored(changed, before []Entry, at time.Time) bool {
+	last := newest(before)
+	return len(last) > 0 && slices.ContainsFunc(changed, func(e Entry) bool {
+		return e.Seconds != 0 && e.Seconds < last[0].Seconds && !e.wroteAt(at)
+	})
 }
 
 // newest returns the entries with the last time.
@@ -202,6 +229,6 @@ func recent(entries []Entry, at time.Time) []Entry {
 
 // wroteAt says whether an entry may have its time from a write. The clocks of kube-apiserver and of the store may
 // differ a little, and the write takes some time.
-func (e *Entry) wroteAt(at time.Time) bool {
+func (e Entry) wroteAt(at time.Time) bool {
 	return at.Sub(time.Unix(e.Seconds, 0)).Abs() <= 5*time.Second
 }

@@ -26,6 +26,9 @@ import (
 // patience is how long a test waits for the page.
 const patience = 2 * time.Minute
 
+// commandZone is the time zone of the command, which is seldom that of the browser.
+const commandZone = "Asia/Kathmandu"
+
 // chromium returns the path of the browser, or skips the test.
 func chromium(t *testing.T) string {
 	t.Helper()
@@ -43,7 +46,7 @@ func serve(t *testing.T, args ...string) (url string, stop func()) {
 	t.Helper()
 	cmd := exec.Command(harness.Build(t, harness.Keelsonctl), append([]string{"ui"}, args...)...)
 	var errs strings.Builder
-	cmd.Env = harness.CleanEnviron()
+	cmd.Env = append(harness.CleanEnviron(), "TZ="+commandZone)
 	cmd.Stderr = &errs
 	out, err := cmd.StdoutPipe()
 	if err == nil {

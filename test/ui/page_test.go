@@ -72,6 +72,17 @@ func TestPage(t *testing.T) {
 	step("gaps", testGaps)
 	step("fields and Helm releases", testFields)
 	step("controllers, and long names", testCRDs)
+	step("the URL has the open change", testOpenChange)
+	step("a narrow window", testNarrowWindow)
+	step("a name with two deletions", testTwoDeletions)
+	step("a namespace's deletion", testNamespaceDeletion)
+	step("later changes", testLaterChanges)
+	step("kubectl scale", testScale)
+	step("the revision annotation", testRevisionAnnotation)
+	step("a replaced Pod", testReplacedPod)
+	step("a crowded history", testCrowded)
+	step("revoked access", testRevokedAccess)
+	step("a reload", testReload)
 	step("newer writes, and the end", func(p *page) {
 		s.write(object{"pods", "shop", "late", "kubectl", nil}.put())
 		p.click("#load")
@@ -88,7 +99,7 @@ func TestPage(t *testing.T) {
 		p.do(chromedp.Navigate(url))
 		p.await("#count", "4 changes")
 		p.change(2)
-		p.await("#change", "-  value: dust", "keelsonctl undelete configmaps/old -n attic --data-dir="+s.DataDir())
+		p.await("#change", "-  value: dust", "keelsonctl undelete configmaps/old -n attic --since rev:9 --data-dir="+s.DataDir())
 		if p.text("#load") != "" {
 			p.t.Error("the page offers newer writes of a stopped member")
 		}
@@ -102,7 +113,7 @@ func testMarkup(p *page, flags string) {
 	p.await("#change", `"configmaps/red\x1b[31m\xff"`, "+  value: odd", `revert $'configmaps/red\033[31m\377' -n shop`)
 	p.change(5)
 	p.await("#change", "-  value: plain", "+  value: <b id=made>bold</b>", "by -"+markup,
-		"keelsonctl revert 'configmaps/"+quoted+" -n shop --to rev:5"+flags, "up to the present")
+		"keelsonctl revert 'configmaps/"+quoted+" -n shop --to rev:5 --until rev:6"+flags)
 	p.await("#side", "until you add --apply")
 	p.pick("by", "manager")
 	p.await("#legend", "-"+markup)
@@ -133,7 +144,7 @@ func testSecrets(p *page, s *store) {
 
 func testDeletions(p *page, flags string) {
 	p.change(2)
-	line := "keelsonctl undelete configmaps/old -n attic" + flags
+	line := "keelsonctl undelete configmaps/old -n attic --since rev:9" + flags
 	p.await("#change", "-  value: dust", line, "keelsonctl undelete namespaces/attic"+flags)
 	clipboard := &browser.PermissionDescriptor{Name: "clipboard-read"}
 	p.call(browser.SetPermission, browser.SetPermissionParams{Permission: clipboard, Setting: browser.PermissionSettingGranted})
@@ -207,7 +218,7 @@ func testGaps(p *page) {
 	p.do(chromedp.Navigate(url))
 	p.await("#warnings", "do not keep older versions of")
 	p.change(1)
-	p.await("#change", "There is no diff", "not the content", "keelsonctl undelete secrets/gone -n shop --fallback=BACKUP_LOCATION")
+	p.await("#change", "There is no diff", "not the content", "keelsonctl undelete secrets/gone -n shop --since rev:2 --fallback=BACKUP_LOCATION")
 	s.write(object{"pods", "shop", "late", "kubectl", nil}.put())
 	p.click("#load")
 	p.await("#rows", "pods/late")

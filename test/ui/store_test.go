@@ -4,12 +4,16 @@
 package ui
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/json"
 	"maps"
+	"os"
 	"testing"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/test/harness"
@@ -29,6 +33,7 @@ var types = map[string][2]string{
 	"events": {"", "Event"}, "deployments": {"apps", "Deployment"}, "replicasets": {"apps", "ReplicaSet"},
 	"endpointslices": {"discovery.k8s.io", "EndpointSlice"}, "jobs": {"batch", "Job"}, "services": {"", "Service"},
 	"nodes": {"", "Node"}, "masterleases": {"", "Endpoints"},
+	"rolebindings":              {"rbac.authorization.k8s.io", "RoleBinding"},
 	"customresourcedefinitions": {"apiextensions.k8s.io", "CustomResourceDefinition"},
 }
 
@@ -79,6 +84,50 @@ func newStore(t *testing.T, flags ...string) *store {
 	chromium(t)
 	server := harness.Start(t, harness.Keelson, harness.Options{Args: append(flags, "--max-txn-ops=1000")})
 	return &store{server, t, server.Client(t)}
+}
+
+// replay writes the versions of an object that a real control plane has written, and returns their revisions. The times
+// of the managers are moved to the present.
+func (s *store) replay(recording string, o object) (revisions []int64) {
+	s.t.Helper()
+	lines, err := os.ReadFile("../../ctl/history/testdata/recorded/" + recording + ".jsonl")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	var shift time.Duration
+	for line := range bytes.Lines(lines) {
+		var one struct {
+			Time   time.Time
+			Object unstructured.Unstructured
+		}
+		if err := json.Unmarshal(line, &one); err != nil {
+			s.t.Fatal(err)
+		}
+		shift = cmp.Or(shift, time.Since(one.Time))
+		entries := one.Object.GetManagedFields()
+		for _, e := range entries {
+			if e.Time != nil {
+				e.Time.Time = e.Time.Add(shift)
+			}
+		}
+		one.Object.SetManagedFields(entries)
+		one.Object.SetName(o.name)
+		value, err := one.Object.MarshalJSON()
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		revisions = append(revisions, s.write(clientv3.OpPut(o.key(), string(value))))
+	}
+	return revisions
+}
+
+// compact moves all old versions to the history.
+func (s *store) compact() {
+	s.t.Helper()
+	last := s.write(object{"events", "shop", "noise", "kubelet", nil}.put())
+	if _, err := s.client.Compact(s.t.Context(), last, clientv3.WithCompactPhysical()); err != nil {
+		s.t.Fatal(err)
+	}
 }
 
 // write makes one revision, and returns it.

@@ -19,6 +19,8 @@ type Write struct {
 	// Managers may have made the write. Unnamed says that it may also have been made by a manager without an entry.
 	Managers []string
 	Unnamed  bool
+	// Fields are the changed ones, if they are known.
+	Fields []string
 }
 
 // ByControlPlane says whether a write is the routine work of Kubernetes itself. That of an operator never is, even on
@@ -29,6 +31,8 @@ func (w Write) ByControlPlane() bool {
 		return false
 	case !w.Unnamed:
 		return true
+	case w.Group == "" && w.Resource == "pods" && slices.Contains(w.Fields, "spec.nodeName"):
+		return true // only a binding sets the node later, and the scheduler leaves no entry for it
 	case w.Creates && w.Group == "" && w.Resource == "serviceaccounts":
 		// An object with nothing but a name has no managed fields. The controller manager creates such an account in
 		// each namespace, and one for each of its controllers.
@@ -53,6 +57,15 @@ func (w Write) IsReplaceable() bool {
 func isControlPlane(manager string) bool {
 	others := []string{"kubelet", "kube-scheduler", "clusterrole-aggregation-controller"}
 	return IsKubernetes(manager) || slices.Contains(others, manager) || strings.HasPrefix(manager, "api-priority-and-fairness-config-")
+}
+
+// GrantsAccess says whether an object is a role, a binding or a token.
+func GrantsAccess(group, resource string, o metav1.Object) bool {
+	if group == "" && resource == "secrets" {
+		_, isForAccount := o.GetAnnotations()["kubernetes.io/service-account.name"]
+		return isForAccount || strings.HasPrefix(o.GetName(), "bootstrap-token-")
+	}
+	return group == "rbac.authorization.k8s.io"
 }
 
 // HelmRelease returns the Helm release to which an object belongs. The name is empty if there is no such release.

@@ -136,7 +136,9 @@ func TestServeIsOfferedForTheStartOfAPeriod(t *testing.T) {
 func linesOf(commands []command) string {
 	var lines []string
 	for _, c := range commands {
-		lines = append(lines, strings.TrimPrefix(c.Line, "keelsonctl "))
+		if c.Line != "" {
+			lines = append(lines, strings.TrimPrefix(c.Line, "keelsonctl "))
+		}
 	}
 	return strings.Join(lines, "; ")
 }

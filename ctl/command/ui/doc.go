@@ -4,13 +4,14 @@
 // Package ui is the command ui: a read-only page on which people pick the point in time before an incident.
 //
 // The command (ui.go) reads all writes once by a history.Reader, without their values (read.go), and keeps them in the
-// order of their revisions (writes.go). While the values pass, it notes what each write is to an undo (traits.go), and
-// the Reader finds the changed fields, so that a page of the list needs no further read.
+// order of their revisions (writes.go). While the values pass, the Reader finds the changed fields, and what each
+// object is to an undo (traits.go), so that a page of the list needs no further read.
 //
 // The browser never gets all writes. For each choice (choice.go) it gets a view (view.go): the bars of the timeline
-// (timeline.go), one page of changes, and the commands that undo them (commands.go), with the narrowest scope that
-// covers them (scope.go). What a scope covers and spares is asked of the planner, package undo. The versions for a
-// diff are read when it is asked for.
+// (timeline.go), one page of changes, and the commands that undo them (period.go), with the narrowest scope that covers
+// them (scope.go). What a scope covers and spares is asked of the planner, package undo. One write has commands of its
+// own (change.go), and the versions for its diff are read when it is asked for. commands.go builds the lines. Where a
+// command is known to fail, the page has a notice that says why.
 //
 // The server (server.go) listens on loopback. The token in the URL keeps other users of the machine out, and the check
 // of Host keeps other sites out.

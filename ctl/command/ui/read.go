@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -90,7 +91,7 @@ func (r *reader) use(fn func(*history.Reader) error) (warnings []string, err err
 		Prefix: o.Prefix, Namespace: o.Namespace, AllNamespaces: o.AllNamespaces, Reveal: o.Reveal,
 	})
 	for line := range strings.Lines(printed.String()) {
-		if line = strings.TrimSpace(strings.TrimPrefix(line, "warning:")); line != "" && !slices.Contains(warnings, line) {
+		if line = withZones(strings.TrimSpace(strings.TrimPrefix(line, "warning:"))); line != "" && !slices.Contains(warnings, line) {
 			warnings = append(warnings, line)
 		}
 	}
@@ -129,8 +130,6 @@ func (r *reader) load(ctx context.Context) error {
 func (r *reader) read(ctx context.Context, o *history.Reader) (*writes, error) {
 	a := r.about
 	a.ReadAt = time.Now().UnixMilli()
-	seen := newObserver(o.Source)
-	o.Source = seen // o is made for this use
 	var edits []history.Edit
 	summaries := map[string]string{} // many writes share one text
 	var err error
@@ -145,13 +144,14 @@ func (r *reader) read(ctx context.Context, o *history.Reader) (*writes, error) {
 	spaces := versions.Selection{Prefix: o.Prefix, Resource: &manifest.Namespaces.Resource, Name: o.Namespace}
 	// A backup location reaches back only as far as it is asked to.
 	q := versions.Query{Selection: spaces, Since: r.since, Changed: true}
-	period, err := seen.Source.Read(ctx, q, func(versions.Version) error { return nil })
+	period, err := o.Source.Read(ctx, q, func(versions.Version) error { return nil })
 	if err != nil {
 		return nil, err
 	}
 	a.Oldest = period.Oldest
 	a.OldestAt = milliseconds(period.OldestTime)
-	w := newWrites(edits, seen, a)
+	w := newWrites(edits, a)
+	w.late = o.Late
 	history.CheckClocks(o.Err, edits)
 	return w, nil
 }
@@ -196,6 +196,20 @@ func (r *reader) difference(ctx context.Context, w *write) (text string, warning
 		return err
 	})
 	return text, warnings, err
+}
+
+// localTime matches a time in a message for the terminal.
+var localTime = regexp.MustCompile(`\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`)
+
+// withZones writes the times in a message in UTC, so that the page can show them in the browser's zone.
+func withZones(message string) string {
+	return localTime.ReplaceAllStringFunc(message, func(text string) string {
+		t, err := time.ParseInLocation(time.DateTime, text, time.Local)
+		if err != nil {
+			return text
+		}
+		return t.UTC().Format(time.RFC3339)
+	})
 }
 
 // milliseconds returns 0 for an unknown time.

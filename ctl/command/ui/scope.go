@@ -70,6 +70,14 @@ func (s scope) where(verb string) []string {
 	return []string{"-A"}
 }
 
+// exclusions returns the flags for what a command leaves out.
+func (s scope) exclusions() (flags []string) {
+	for _, t := range s.Exclude {
+		flags = append(flags, option("--exclude", t.String())...)
+	}
+	return flags
+}
+
 // String is for a title.
 func (s scope) String() string {
 	switch {
@@ -90,24 +98,55 @@ func (s scope) String() string {
 // has says whether the object of a write is in the scope.
 func (s scope) has(w *write) bool { return s.Has(w.Namespace, w.target()) }
 
+// hasNamespaceOf says whether a command names the namespace of a write's object.
+func (s scope) hasNamespaceOf(w *write) bool {
+	return !s.IsWide() && s.Has("", undo.Target{Resource: namespaces, Name: w.Namespace})
+}
+
+func (s scope) excludes(w *write) bool {
+	return slices.Contains(s.Exclude, w.target()) || slices.Contains(s.Exclude, undo.Target{Resource: w.resource})
+}
+
+func targetsOf(some []*write) map[undo.Target]bool {
+	targets := map[undo.Target]bool{}
+	for _, w := range some {
+		targets[w.target()] = true
+	}
+	return targets
+}
+
+func typesOf(some []*write) map[undo.Target]bool {
+	types := map[undo.Target]bool{}
+	for _, w := range some {
+		types[undo.Target{Resource: w.resource}] = true
+	}
+	return types
+}
+
 func sorted(targets map[undo.Target]bool) []undo.Target {
 	return slices.SortedFunc(maps.Keys(targets), func(a, b undo.Target) int { return strings.Compare(a.String(), b.String()) })
 }
 
 // incident is what a command is to undo.
 type incident struct {
+	all      *writes
 	listed   []*write
 	wanted   []*write // those of them that the command is to undo
 	since    []write  // all writes from the first listed one on, up to the end of the period
 	until    int64    // the last revision of the period, or 0 if none is chosen
 	filtered bool     // for one resource, which may therefore be named
+	isPart   bool     // another command undoes the rest, so this one must stay within its types
 }
 
 // wants says whether an undo of a choice is to take a listed write. Records and the objects of controllers lie in each
 // period, so they count only if the user has asked for their resource.
 func (c *choice) wants(w *write) bool {
 	switch {
-	case w.StatusOnly:
+	case w.StatusOnly, w.isReplaced():
+		return false
+	case w.ByController && !w.removes() && !w.routine && !c.hasManager():
+		return false
+	case c.hasManager() && w.Manager != c.manager: // --by undoes no write that may be another's
 		return false
 	case c.resource != "":
 		return true
@@ -131,12 +170,11 @@ func (c *choice) spares(w *write) bool {
 // withoutCreated leaves out the writes of objects that were created in the period. They may be the mistake, and
 // undelete would bring them back for their names.
 func (i incident) withoutCreated(some []*write) []*write {
-	type object struct{ namespace, name string }
-	isCreated := map[object]bool{}
+	isCreated := map[*traits]bool{}
 	for _, w := range slices.Backward(i.since) { // the first write counts
-		isCreated[object{w.Namespace, w.Object}] = w.Operation == "create"
+		isCreated[w.traits] = w.Operation == "create"
 	}
-	return slices.DeleteFunc(slices.Clone(some), func(w *write) bool { return isCreated[object{w.Namespace, w.Object}] })
+	return slices.DeleteFunc(slices.Clone(some), func(w *write) bool { return isCreated[w.traits] })
 }
 
 // narrowest returns the smallest scope that has all wanted writes.
@@ -145,14 +183,12 @@ func (i incident) narrowest(verb string) scope {
 	if verb == undelete {
 		wanted = withoutContents(wanted)
 	}
-	objects := map[undo.Target]bool{}
-	types := map[undo.Target]bool{}
+	objects := targetsOf(wanted)
+	types := typesOf(wanted)
 	spaces := map[string]bool{}
 	filterNamespaces := map[string]bool{}
 	nameable := true
 	for _, w := range wanted {
-		objects[w.target()] = true
-		types[undo.Target{Resource: w.resource}] = true
 		filterNamespaces[w.filterNamespace] = true
 		if w.Namespace != "" {
 			spaces[w.Namespace] = true
@@ -168,7 +204,7 @@ func (i incident) narrowest(verb string) scope {
 	wide := scope{Scope: undo.Scope{Namespace: only(filterNamespaces)}}
 	few := len(types) <= maxTypes
 	switch {
-	case i.filtered:
+	case i.filtered, i.isPart:
 		return s
 	case i.hasRecords(verb, s):
 		return wide
@@ -215,10 +251,9 @@ func (i incident) secretsOf(verb string, s scope) (needed []*write) {
 		if verb == undelete && !w.deletes() {
 			continue
 		}
-		withNamespace := !s.IsWide() && s.Has("", undo.Target{Resource: namespaces, Name: w.Namespace})
 		// A controller's Secret comes back with its owner.
 		withOwner := w.nature == nature.Derived && slices.Contains(i.listed, w)
-		isDependent := withNamespace || withOwner
+		isDependent := s.hasNamespaceOf(w) || withOwner
 		undeletedAsDependent := verb == undelete && isDependent
 		if s.has(w) || undeletedAsDependent {
 			needed = append(needed, w)

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/history"
@@ -21,55 +22,60 @@ import (
 // script returns writes from revision 11 on. Each is "OPERATION NAMESPACE TYPE/NAME [WORD...]", with "-" for no
 // namespace. The words say what the object is like. Objects that the script does not create are older.
 func script(lines ...string) *writes {
-	seen := newObserver(nil)
 	var edits []history.Edit
+	last := map[registry.Key][]byte{}
 	for i, line := range lines {
 		words := strings.Fields(line)
-		e := history.Edit{Revision: int64(11 + i), Operation: words[0], Namespace: strings.Trim(words[1], "-"), Object: words[2], Manager: "kubectl-edit"}
-		resource, name, _ := strings.Cut(e.Object, "/")
+		resource, name, _ := strings.Cut(words[2], "/")
 		plural, group, _ := strings.Cut(resource, ".")
-		key := registry.Key{Prefix: "/registry", Group: group, Resource: plural, Namespace: e.Namespace, Name: name}
-		value := valueOf(&e, words[3:])
-		if e.Operation != "create" {
-			seen.note(versions.Version{Object: key, Revision: 1, Next: e.Revision, Value: value, Withheld: slices.Contains(words, "forgotten")})
+		v := versions.Version{
+			Object:   registry.Key{Prefix: "/registry", Group: group, Resource: plural, Namespace: strings.Trim(words[1], "-"), Name: name},
+			Revision: int64(11 + i), Created: words[0] == "create", Deleted: words[0] == "delete",
 		}
-		seen.note(versions.Version{Object: key, Revision: e.Revision, Value: value, Deleted: e.Operation == "delete"})
-		e.Details = history.Describe(key, &e, value, value)
+		like := words[3:]
+		if v.Before = last[v.Object]; v.Before == nil && !v.Created && !slices.Contains(like, "forgotten") {
+			v.Before = valueOf(1, slices.DeleteFunc(slices.Clone(like), func(word string) bool { return word == "marked" }))
+		}
+		if !v.Deleted {
+			v.Value = valueOf(v.Revision, like)
+		}
+		last[v.Object] = v.Value
+		e := history.WriteOf(v)
+		e.Time = time.Time{}
+		e.Details = history.Describe(v.Object, &e, v.Before, v.Value)
 		edits = append(edits, e)
 	}
-	return newWrites(edits, seen, about{Newest: 1000})
+	return newWrites(edits, about{Newest: 1000})
 }
 
-func valueOf(e *history.Edit, words []string) []byte {
+func valueOf(revision int64, words []string) []byte {
 	type fields = map[string]any
-	entry := fields{"operation": "Update"}
+	entry := fields{"manager": "kubectl-edit", "operation": "Update", "time": time.Unix(revision, 0)}
 	metadata := fields{}
-	object := fields{"apiVersion": "v1", "kind": "Some", "metadata": metadata}
+	object := fields{"apiVersion": "v1", "kind": "Some", "metadata": metadata, "spec": revision}
 	for _, word := range words {
 		switch word {
 		case "owned":
 			metadata["ownerReferences"] = []fields{{"controller": true}}
 		case "marked":
 			metadata["deletionTimestamp"] = "2026-01-01T00:00:00Z"
+		case "token":
+			metadata["annotations"] = fields{"kubernetes.io/service-account.name": "robot"}
 		case "applied":
 			entry["operation"] = "Apply"
 		case "status":
 			entry["subresource"] = "status"
 		case "kubernetes":
-			e.Manager = "kube-controller-manager"
+			entry["manager"] = "kube-controller-manager"
 		case "program":
-			e.Manager = "sealer"
+			entry["manager"] = "sealer"
 		case "complete":
 			object["apiVersion"] = "batch/v1"
 			object["kind"] = "Job"
 			object["status"] = fields{"conditions": []fields{{"type": "Complete", "status": "True"}}}
 		}
 	}
-	entry["manager"] = e.Manager
 	metadata["managedFields"] = []fields{entry}
-	if e.Operation == "delete" {
-		e.Manager = "(deletion)"
-	}
 	value, _ := json.Marshal(object) // of maps and strings
 	return value
 }
@@ -104,13 +110,14 @@ func TestTheNarrowestCommandComesFirst(t *testing.T) {
 		return lines
 	}
 	const role = "- clusterroles.rbac.authorization.k8s.io/r"
+	const binding = "rolebindings.rbac.authorization.k8s.io/b"
 	const blocks = "blocks.example.com"
 	for _, c := range []struct {
 		lines []string
 		want  string
 	}{
 		{nil, ""},
-		{[]string{"update shop services/a", "update " + role}, "revert " + role[2:] + " services/a -n shop --to rev:10"},
+		{[]string{"update shop services/a", "update " + role}, "revert services/a -n shop --to rev:10; revert " + role[2:] + " --to rev:10"},
 		{[]string{"update shop services/a", "update attic services/a"}, "revert services -A --to rev:10"},
 		{edits[:2], "revert configmaps c0 c1 -n shop --to rev:10"},
 		{edits, "revert configmaps -n shop --to rev:10"},
@@ -139,10 +146,41 @@ func TestTheNarrowestCommandComesFirst(t *testing.T) {
 		{append(deletions, "delete - namespaces/shop"), "undelete namespaces/shop --since rev:10"},
 		{[]string{"delete shop " + blocks + "/b applied", "delete - " + crds + "/" + blocks}, "undelete " + crds + "/" + blocks + " --since rev:10"},
 		{types("delete"), "undelete -n shop --since rev:10"},
-		{append(types("delete"), "delete "+role), "undelete --since rev:10"},
+		{append(types("delete"), "delete - priorityclasses.scheduling.k8s.io/p"), "undelete --since rev:10"},
+
+		// Access that was revoked has a command of its own, unless it went with its namespace.
+		{append(types("delete"), "delete shop "+binding), "undelete -n shop --since rev:10 --exclude " + binding + "; undelete " + binding + " -n shop --since rev:10"},
+		{append(many("update shop secrets/s%d"), "update shop secrets/t token"),
+			"revert secrets -n shop --to rev:10 --exclude secrets/t; revert secrets/t -n shop --to rev:10"},
+		{[]string{"update - namespaces/shop marked", "delete shop " + binding, "delete - namespaces/shop"}, "undelete namespaces/shop --since rev:10"},
+		{[]string{"delete shop " + binding, "update - namespaces/shop marked", "delete - namespaces/shop"},
+			"undelete namespaces/shop --since rev:10 --exclude " + binding + "; undelete " + binding + " -n shop --since rev:10"},
 	} {
 		if got := scopesOf(viewOf(t, script(slices.Concat(noise, c.lines)...), "from=11&to=999").Commands); got != c.want {
 			t.Errorf("%q:\n got %s\nwant %s", c.lines, got, c.want)
+		}
+	}
+}
+
+func TestObjectsThatChangedAgain(t *testing.T) {
+	for _, c := range []struct {
+		period []string
+		later  string
+		want   string
+	}{
+		{many("update shop services/s%d"), "update shop services/s0 status", "revert services -n shop --to rev:10"},
+		{append(many("update shop services/s%d"), "update shop services/a"), "update shop services/a",
+			"revert services -n shop --to rev:10 --exclude services/a; revert services -n shop --to rev:10 --force"},
+		// The name would also exclude the other Service.
+		{append(many("update shop services/s%d"), "update shop services/a", "update attic services/a"), "update shop services/a",
+			"revert services -A --to rev:10; revert services -A --to rev:10 --force"},
+		{[]string{"delete shop services/a", "delete shop services/b"}, "create shop services/a",
+			"undelete services/b -n shop --since rev:10; revert services a b -n shop --to rev:10 --force"},
+		{[]string{"update shop services/a marked"}, "delete shop services/a", "undelete services/a -n shop --since rev:10"},
+	} {
+		all := script(append(c.period, c.later)...)
+		if got := scopesOf(viewOf(t, all, fmt.Sprint("from=11&to=", 11+len(c.period))).Commands); got != c.want {
+			t.Errorf("%q, and then %s:\n got %s\nwant %s", c.period, c.later, got, c.want)
 		}
 	}
 }
@@ -151,7 +189,7 @@ func TestOnlyAChoiceNamesRecords(t *testing.T) {
 	all := script(noise...)
 	for resource, want := range map[string]string{
 		"nodes":              "revert nodes/b --to rev:10",
-		"pods":               "undelete pods/a -n other --since rev:13",
+		"pods":               "",
 		"blocks.example.com": "undelete blocks.example.com/a -n other --since rev:18",
 		"jobs.batch":         "undelete jobs.batch -n other --since rev:16",
 	} {
@@ -159,7 +197,7 @@ func TestOnlyAChoiceNamesRecords(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", resource, got, want)
 		}
 	}
-	if got := linesOf(commandBuilder{program: "keelsonctl"}.forChange(all, &all.all[1])); got != "revert nodes/b --to rev:11" {
+	if got := linesOf(commandBuilder{program: "keelsonctl"}.forChange(all, &all.all[1])); got != "revert nodes/b --to rev:11 --until rev:12" {
 		t.Errorf("for a change: got %q", got)
 	}
 	if got := linesOf(viewOf(t, all, "manager=kubectl-edit").Commands); got != "" {
@@ -210,10 +248,10 @@ func TestFiltersHideControllersAndLeases(t *testing.T) {
 }
 
 func TestHidingControllersKeepsTheCommands(t *testing.T) {
-	all := script("update shop deployments.apps/web kubernetes", "update shop services/web", "delete shop pods/a owned kubernetes",
-		"delete attic pods/b owned kubernetes")
+	all := script("update shop deployments.apps/web kubernetes", "update shop services/web", "delete shop jobs.batch/a owned kubernetes",
+		"delete attic jobs.batch/b owned kubernetes")
 	for query, hidden := range map[string]int{
-		"from=11&to=999": 3, "from=11&to=999&resource=pods": 2, "manager=kube-controller-manager": 1, "from=12&to=13": 0,
+		"from=11&to=999": 3, "from=11&to=999&resource=jobs.batch": 2, "manager=kube-controller-manager": 1, "from=12&to=13": 0,
 	} {
 		tidy := viewOf(t, all, query)
 		whole := viewOf(t, all, query+"&controllers=show")
@@ -224,7 +262,7 @@ func TestHidingControllersKeepsTheCommands(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", query, got, want)
 		}
 	}
-	if got := viewOf(t, all, "from=11&to=999&resource=pods").Commands[0]; !strings.Contains(got.Note, "your filters hide") {
+	if got := viewOf(t, all, "from=11&to=999&resource=jobs.batch").Commands[0]; !strings.Contains(got.Note, "your filters hide") {
 		t.Errorf("a command for hidden writes does not say so: %+v", got)
 	}
 }

@@ -74,7 +74,7 @@ func routes(source *reader) http.Handler {
 	mux.HandleFunc("/api/change", func(w http.ResponseWriter, r *http.Request) { serveChange(w, r, source) })
 	mux.HandleFunc("/api/load", func(w http.ResponseWriter, r *http.Request) {
 		if err := source.load(r.Context()); err != nil {
-			http.Error(w, err.Error(), http.StatusBadGateway)
+			http.Error(w, withZones(err.Error()), http.StatusBadGateway)
 			return
 		}
 		answer(w, source.writes.Load().about)
@@ -98,6 +98,7 @@ func serveFile(w http.ResponseWriter, r *http.Request) {
 
 // change is what the page shows about one write. The commands are of use without a diff, too.
 type change struct {
+	Row      row       `json:"row"` // the list may not have it, if the URL has opened the change
 	Diff     string    `json:"diff"`
 	Problem  string    `json:"problem"` // why there is no diff
 	Warnings []string  `json:"warnings"`
@@ -113,9 +114,9 @@ func serveChange(w http.ResponseWriter, r *http.Request, source *reader) {
 		http.Error(w, "the history has no such write", http.StatusNotFound)
 		return
 	}
-	c := change{Commands: source.builder.forChange(all, one)}
+	c := change{Row: newRow(&choice{byRevision: q.Get("axis") == "revision"}, one), Commands: source.builder.forChange(all, one)}
 	if c.Diff, c.Warnings, err = source.difference(r.Context(), one); err != nil {
-		c.Problem = err.Error()
+		c.Problem = withZones(err.Error())
 	}
 	answer(w, c)
 }

@@ -4,120 +4,88 @@
 package ui
 
 import (
-	"context"
 	"slices"
+	"strings"
 
 	"keelson.io/keelson/ctl/history"
-	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/registry"
-	"keelson.io/keelson/registry/object/manifest"
+	"keelson.io/keelson/undo"
 	"keelson.io/keelson/undo/nature"
 )
 
-// traits are what a write is to an undo.
+// traits are what all writes under one name say about its object. The writes share them.
 type traits struct {
-	nature      nature.Nature // of the object
-	finished    bool          // the object has run, as a Job, and would run again
-	routine     bool          // it is written all the time, and would hide the others
-	terminating bool          // the deletion of the object has begun
-	kept        bool          // the source has the content of the Secret from before the write
+	nature   nature.Nature // the newest readable version decides
+	finished bool          // the object has run, as a Job, and would run again
+	routine  bool          // it is written all the time, and would hide the others
+	// The revisions of the last such writes, or 0.
+	lastChange, lastCreation, lastDeletion int64
+
+	isRead bool // nature is that of a version, and not of the resource
 }
 
-// observer is a source that notes what the versions tell about their writes. The values are gone afterwards.
-type observer struct {
-	versions.Source
-	objects map[registry.Key]newest
-	writes  map[objectAt]seen
-}
-
-// newest is what the newest readable version says about an object. A deletion ends each Pod and each Job, so the
-// versions that it writes count only if there is no other.
-type newest struct {
-	revision int64
-	nature   nature.Nature
-	finished bool
-}
-
-// objectAt is a write. The key has no prefix.
-type objectAt struct {
-	registry.Key
-	revision int64
-}
-
-// seen is what the versions before and after a write say.
-type seen struct {
-	read, terminating, kept bool
-}
-
-func newObserver(source versions.Source) *observer {
-	return &observer{Source: source, objects: map[registry.Key]newest{}, writes: map[objectAt]seen{}}
-}
-
-// Read is that of the source.
-func (o *observer) Read(ctx context.Context, q versions.Query, fn func(versions.Version) error) (versions.Period, error) {
-	return o.Source.Read(ctx, q, func(v versions.Version) error {
-		o.note(v)
-		return fn(v)
-	})
-}
-
-func (o *observer) note(v versions.Version) {
-	key := v.Object
-	key.Prefix = ""
-	if v.Deleted || v.Withheld || history.IsRoutine(key) {
-		return
+func newTraits(resource string) *traits {
+	plural, group, _ := strings.Cut(resource, ".")
+	t := &traits{nature: nature.OfResource(group, plural), routine: history.IsRoutine(registry.Key{Group: group, Resource: plural})}
+	if t.nature == nature.Custom {
+		t.nature = nature.Unproven
 	}
-	if next := (objectAt{key, v.Next}); v.Next != 0 && key.Resource == secrets {
-		s := o.writes[next]
-		s.kept = true
-		o.writes[next] = s
+	return t
+}
+
+// note adds the next write of the object.
+func (t *traits) note(w *write) {
+	// A deletion ends each Pod and each Job, so the versions that it writes count only if there is no other.
+	if w.Nature != nature.Custom && (!w.WasTerminating || !t.isRead) {
+		t.nature = w.Nature
+		t.finished = w.Finished
+		t.isRead = true
 	}
-	here := objectAt{key, v.Revision}
-	s := o.writes[here]
-	if s.read { // reads overlap
-		return
+	if w.isChange() {
+		t.lastChange = w.Revision
 	}
-	object, err := manifest.Metadata(v.Value)
-	if err != nil { // the resource decides then
-		return
-	}
-	s.read = true
-	s.terminating = object.DeletionTimestamp != nil
-	o.writes[here] = s
-	n := nature.Of(key.Group, key.Resource, object)
-	switch earlier, known := o.objects[key]; {
-	case !s.terminating && v.Revision > earlier.revision:
-		o.objects[key] = newest{revision: v.Revision, nature: n, finished: n == nature.Declared && hasFinished(v)}
-	case !known:
-		o.objects[key] = newest{nature: n}
+	switch w.Operation {
+	case "create":
+		t.lastCreation = w.Revision
+	case "delete":
+		t.lastDeletion = w.Revision
 	}
 }
 
-// hasFinished says whether an object has run to its end. That takes the whole object, so other types are not decoded.
-func hasFinished(v versions.Version) bool {
-	k := v.Object
-	if k.Resource != "jobs" && k.Resource != "pods" && nature.OfResource(k.Group, k.Resource) != nature.Custom {
+// isChange says whether an undo may have something to put back after a write.
+func (w *write) isChange() bool {
+	switch {
+	case w.WasTerminating: // the first step of the deletion was the change
 		return false
+	case w.removes():
+		return true
+	case w.ByController:
+		return w.routine
+	case w.Operation == "create", w.resource == secrets: // the values of a Secret may be masked
+		return true
 	}
-	object, err := manifest.DecodeContent(v.Value)
-	if err != nil {
-		return false
-	}
-	reason := manifest.LeftOut(object)
-	return reason == manifest.Finished || reason == manifest.Taken
+	isCompared := w.HasBefore && w.Nature != nature.Custom
+	return !isCompared || !slices.Contains([]string{"", "status"}, w.Summary)
 }
 
-// traitsOf returns the traits of a write.
-func (o *observer) traitsOf(key registry.Key, revision int64) traits {
-	object, readable := o.objects[key]
-	if !readable {
-		object.nature = nature.OfResource(key.Group, key.Resource)
-	}
-	if object.nature == nature.Custom {
-		object.nature = nature.Unproven
-	}
-	s := o.writes[objectAt{key, revision}]
-	return traits{nature: object.nature, finished: object.finished, routine: history.IsRoutine(key), terminating: s.terminating, kept: s.kept}
+// isGone says whether the object of a write was deleted by that write, or later.
+func (w *write) isGone() bool { return w.lastDeletion >= w.Revision }
+
+// isRecreated says whether another object has the name now.
+func (w *write) isRecreated() bool { return w.lastCreation > max(w.Revision, w.lastDeletion) }
+
+// isReplaced says whether a controller has deleted or replaced the object of a write. If such an object came back, its
+// controller would have one too many.
+func (w *write) isReplaced() bool {
+	isInterchangeable := slices.Contains([]string{undo.Pods, "endpoints", "endpointslices.discovery.k8s.io"}, w.resource)
+	return isInterchangeable && w.nature == nature.Derived && (w.removes() || w.isGone())
+}
+
+// mayRevoke says whether a write may have taken access away on purpose. The planner gives such access back only if a
+// command names the object or its type.
+func (w *write) mayRevoke() bool {
+	wentWithOthers := w.withNamespace || w.nature == nature.Derived
+	return w.GrantsAccess && w.Operation != "create" && w.isChange() && !wentWithOthers
 }
 
 // onlyBy says whether all managers that may have written pass a test.

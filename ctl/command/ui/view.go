@@ -99,12 +99,16 @@ func (v *view) list(c *choice, changes []*write) {
 			v.Deletions++
 		}
 		if i/pageRows == v.Page {
-			v.Rows = append(v.Rows, row{
-				Revision: w.Revision, Time: milliseconds(w.Time), Approximate: w.Approximate, X: c.x(w), Operation: w.Operation,
-				Namespace: visible(w.Namespace), Object: visible(w.Object), Manager: visible(w.Manager),
-				Fields: w.Summary, Release: visible(w.Release),
-			})
+			v.Rows = append(v.Rows, newRow(c, w))
 		}
+	}
+}
+
+func newRow(c *choice, w *write) row {
+	return row{
+		Revision: w.Revision, Time: milliseconds(w.Time), Approximate: w.Approximate, X: c.x(w), Operation: w.Operation,
+		Namespace: visible(w.Namespace), Object: visible(w.Object), Manager: visible(w.Manager),
+		Fields: w.Summary, Release: visible(w.Release),
 	}
 }
 

@@ -24,7 +24,7 @@ func sample() *writes {
 		{Revision: 6, Time: at(30), Operation: "delete", Object: "pods/web", Namespace: "shop", Manager: "(deletion)"},
 		{Revision: 7, Time: at(40), Operation: "delete", Object: "namespaces/attic", Manager: "(deletion)"},
 		{Revision: 8, Time: at(50), Operation: "create", Object: "-odd/one", Manager: "nul\x00"},
-	}, newObserver(nil), about{Newest: 8})
+	}, about{Newest: 8})
 }
 
 func viewOf(t *testing.T, all *writes, query string) view {
@@ -52,7 +52,7 @@ func TestAPeriodIsARangeOfRevisions(t *testing.T) {
 
 func TestWithoutTimesTheAxisHasRevisions(t *testing.T) {
 	edits := []history.Edit{{Revision: 5, Object: "pods/a"}, {Revision: 7, Object: "pods/b"}}
-	v := viewOf(t, newWrites(edits, newObserver(nil), about{Newest: 7}), "")
+	v := viewOf(t, newWrites(edits, about{Newest: 7}), "")
 	if line := v.Timeline; line.Axis != "revision" || line.Start != 5 || line.Bars != 3 {
 		t.Errorf("got %+v, want bars for the revisions 5 to 7", line)
 	}

@@ -15,7 +15,7 @@
  * @typedef {{about: About, known: number, timed: boolean, namespaces: string[], resources: string[], managers: string[],
  *   timeline: Timeline, total: number, deletions: number, hidden: number, page: number, pages: number, rows: Row[],
  *   commands: Command[], serve: Command | null}} View
- * @typedef {{diff: string, problem: string, warnings: string[] | null, commands: Command[] | null}} Change
+ * @typedef {{row: Row, diff: string, problem: string, warnings: string[] | null, commands: Command[] | null}} Change
  */
 
 /** @type {Map<string, AbortController>} */

@@ -8,6 +8,7 @@ import {element} from './dom.js';
 
 /** @param {import('./api.js').Command} command */
 export function commandElement({title, line, note}) {
+  if (!line) return element('div', 'command notice', element('h3', '', title), element('p', 'quiet', note));
   // A line would also break after a dash, and tear a flag apart.
   const code = element('code', '', ...line.split(/( +)/).map((part, i) => (i % 2 ? part : element('span', '', part))));
   const copy = element('button', '', 'Copy');

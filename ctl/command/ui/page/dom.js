@@ -4,6 +4,8 @@
 
 // The modules make their elements here, so that a string is always text and never markup.
 
+import {localTimes} from './format.js';
+
 /**
  * @template {keyof HTMLElementTagNameMap} Tag
  * @param {Tag} tag
@@ -24,4 +26,4 @@ export const byId = (id) => /** @type {HTMLElement} */ (document.getElementById(
 export const control = (id) => /** @type {HTMLInputElement} */ (byId(id));
 
 /** @param {string[] | null} warnings */
-export const warningElements = (warnings) => (warnings ?? []).map((text) => element('p', 'warning', `Warning: ${text}`));
+export const warningElements = (warnings) => (warnings ?? []).map((text) => element('p', 'warning', `Warning: ${localTimes(text)}`));

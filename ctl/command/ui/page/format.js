@@ -29,6 +29,9 @@ export function clock(time, step = 1000) {
   return `${today(time) ? '' : `${day(time)} `}${new Date(time).toLocaleTimeString('en-GB')}${fraction}`;
 }
 
+/** @param {string} message of the server, whose times are in UTC */
+export const localTimes = (message) => message.replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ/g, (time) => clock(Date.parse(time)));
+
 /** @param {import('./api.js').Row} row */
 export const timeOf = (row) => (row.time ? (row.approximate ? '~' : '') + clock(row.time) : 'unknown');
 

@@ -5,7 +5,7 @@
 // The list of changes, one page at a time.
 
 import {showChange} from './change.js';
-import {choose, current, noPeriod, period} from './choice.js';
+import {choose, current, noPeriod, noteChange, openChange, period} from './choice.js';
 import {byId, control, element} from './dom.js';
 import {count, number, periodText, timeOf, today} from './format.js';
 
@@ -24,11 +24,11 @@ export function showList(view) {
   byId('unhide').hidden = view.hidden === 0;
   byId('unhide').textContent = `Show ${count(view.hidden, 'hidden write')} of controllers`;
 
-  closeChange();
   rows.replaceChildren(...view.rows.map((row) => rowElement(row, view.timeline)));
   rows.firstElementChild?.setAttribute('tabindex', '0');
   rows.parentElement?.classList.toggle('dated', view.rows.some((row) => row.time && !today(row.time)));
   byId('scroll').scrollTop = 0;
+  showOpenChange(view);
   byId('empty').hidden = view.total > 0;
   byId('empty').textContent = whyEmpty(view);
 
@@ -37,6 +37,29 @@ export function showList(view) {
     control(id).disabled = page === view.page || page < 0 || page >= view.pages;
     control(id).onclick = () => choose({page});
   }
+}
+
+/**
+ * Shows the change that the URL names. Newer writes may have pushed its row to another page.
+ * @param {import('./api.js').View} view
+ */
+function showOpenChange(view) {
+  const open = openChange();
+  byId('change').hidden = !open;
+  if (!open) return;
+  const index = view.rows.findIndex((row) => row.revision === open.revision && row.namespace === open.namespace && row.object === open.object);
+  showChange(open, view.timeline);
+  if (index >= 0) markRow(rows.children[index]);
+}
+
+/** @param {Element} chosen */
+function markRow(chosen) {
+  // Tab stops at one row only.
+  for (const row of rows.children) {
+    row.setAttribute('tabindex', row === chosen ? '0' : '-1');
+    row.ariaCurrent = row === chosen ? 'true' : null;
+  }
+  chosen.scrollIntoView({block: 'nearest'});
 }
 
 /** @param {import('./api.js').View} view */
@@ -58,14 +81,10 @@ function rowElement(row, timeline) {
     objectCell(row), cell(row.manager));
   made.tabIndex = -1;
   made.onclick = () => {
-    // Tab stops at one row only.
-    for (const other of rows.children) {
-      other.setAttribute('tabindex', other === made ? '0' : '-1');
-      other.ariaCurrent = other === made ? 'true' : null;
-    }
+    noteChange(row);
+    showChange(row, timeline);
     made.focus();
-    byId('begin').onclick = () => choose({from: row.x, to: period()?.to ?? timeline.start + timeline.bars * timeline.step});
-    showChange(row);
+    markRow(made);
   };
   return made;
 }
@@ -84,6 +103,7 @@ function objectCell({object, release, fields}) {
 }
 
 function closeChange() {
+  noteChange(null);
   byId('change').hidden = true;
   const row = /** @type {HTMLElement | null} */ (rows.querySelector('[aria-current]'));
   row?.removeAttribute('aria-current');

@@ -9,14 +9,14 @@ import {choose, current, noZoom, period} from './choice.js';
 import {commandElement} from './commands.js';
 import {byId, control, element, warningElements} from './dom.js';
 import {showFilters} from './filters.js';
-import {clock} from './format.js';
+import {clock, localTimes} from './format.js';
 import {showLegend} from './legend.js';
 import {showList} from './list.js';
 import {showTimeline} from './timeline.js';
 
 /** @param {string} text or nothing */
 function showError(text) {
-  byId('error').textContent = text;
+  byId('error').textContent = localTimes(text);
   byId('error').hidden = !text;
 }
 
@@ -38,7 +38,7 @@ function showAbout(about) {
 function showCommands(view) {
   const hint = period() && view.total + view.hidden > 0
     ? 'An undo skips these changes, because they come from controllers, record live state (such as Nodes), or belong to finished runs. ' +
-      'To get a command anyway, filter by a resource or choose a change.'
+      'Choose a change to see its command, or why it has none.'
     : 'To get an undo command, drag over the timeline to choose a period, or choose a manager. ' +
       'Choose a change to see its diff. The arrow keys work in the timeline (also with Shift) and in the list.';
   const undoing = view.commands.length > 0 ? view.commands.map(commandElement) : [element('p', 'empty', hint)];
@@ -64,14 +64,15 @@ async function refresh() {
   }
 }
 
-async function loadNewer() {
+/** @param {() => void} [beforeShowing] */
+async function loadNewer(beforeShowing) {
   const button = control('load');
   const label = button.textContent;
   button.disabled = true;
   button.textContent = 'Loading…';
   try {
     await ask('load');
-    choose(noZoom); // which would hide the new writes
+    beforeShowing?.();
     await refresh();
   } catch (error) {
     showError(`Newer writes could not be read: ${/** @type {Error} */ (error).message}`);
@@ -81,6 +82,14 @@ async function loadNewer() {
   }
 }
 
-byId('load').onclick = loadNewer;
+function isReloaded() {
+  const [navigation] = /** @type {PerformanceNavigationTiming[]} */ (performance.getEntriesByType('navigation'));
+  return navigation?.type === 'reload';
+}
+
+// A zoom would hide the new writes.
+byId('load').onclick = () => loadNewer(() => current().has('end') && choose(noZoom));
 addEventListener('hashchange', refresh);
-refresh();
+// A load may take many seconds, so the page first shows the writes that are known.
+await refresh();
+if (isReloaded() && !byId('load').hidden) await loadNewer();
