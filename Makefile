@@ -64,10 +64,10 @@ build: ## Build the server and the operator's tool: bin/keelson, bin/keelsonctl.
 	$(GO) build $(if $(filter 1,$(KEELSON_RACE)),$(RACE) )-tags $(TAGS) -ldflags "$(STAMP)" -o $(BIN)/ $(PROGRAMS)
 
 .PHONY: release
-release: ## Build a release into dist: archives, packages, the container image and the Helm chart, for linux on amd64 and arm64, and keelsonctl for macOS.
+release: ## Build a release into dist: archives, packages, the container image and the Helm chart, for linux on amd64 and arm64, keelsonctl for macOS, and the files for krew (DOWNLOADS is their URL).
 	rm -rf dist
 	$(MAKE) man
-	cd manifests/release && $(GO) run . -commit=$(COMMIT) -date=$(DATE) -tags=$(TAGS)
+	cd manifests/release && $(GO) run . -commit=$(COMMIT) -date=$(DATE) -tags=$(TAGS) -downloads=$(DOWNLOADS)
 
 # The second build has another folder and an empty cache, so it compiles everything again.
 .PHONY: verify-release

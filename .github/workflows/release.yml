@@ -34,7 +34,7 @@ jobs:
           go-version: 1.27.x
           check-latest: true
           cache: false # a release is built from its source alone
-      - run: make release
+      - run: make release DOWNLOADS="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME"
       - name: Check that the tag is keelson's version
         run: ls "dist/keelson-${GITHUB_REF_NAME#v}-linux-amd64.tar.gz"
       - name: Publish the image

@@ -89,10 +89,15 @@ func (r *release) writeFile(name string, write func(io.Writer) error) error {
 
 // toolEntries returns keelsonctl with its names as a plugin of kubectl, and the licences.
 func (r *release) toolEntries(p platform) []entry {
-	return []entry{
+	return append([]entry{
 		{name: "keelsonctl", mode: 0o755, from: filepath.Join(r.folder(p), "keelsonctl")},
 		{name: "kubectl-keelson", mode: 0o777, link: "keelsonctl"},
 		{name: "kubectl_complete-keelson", mode: 0o777, link: "keelsonctl"},
+	}, r.licenceEntries(p)...)
+}
+
+func (r *release) licenceEntries(p platform) []entry {
+	return []entry{
 		{name: "LICENSE", mode: 0o644, from: filepath.Join(r.root, "LICENSE")},
 		{name: thirdParty, mode: 0o644, from: filepath.Join(r.folder(p), thirdParty)},
 	}
@@ -143,16 +148,22 @@ func (r *release) sums() error {
 		if file.IsDir() {
 			continue
 		}
-		f, err := os.Open(filepath.Join(r.out, file.Name()))
+		sum, err := r.sum(file.Name())
 		if err != nil {
 			return err
 		}
-		hash := sha256.New()
-		_, err = io.Copy(hash, f)
-		if err := errors.Join(err, f.Close()); err != nil {
-			return err
-		}
-		fmt.Fprintf(&sums, "%x  %s\n", hash.Sum(nil), file.Name())
+		fmt.Fprintf(&sums, "%x  %s\n", sum, file.Name())
 	}
 	return os.WriteFile(filepath.Join(r.out, "SHA256SUMS"), []byte(sums.String()), 0o644)
+}
+
+// sum returns the SHA-256 of a file of the release.
+func (r *release) sum(name string) ([]byte, error) {
+	f, err := os.Open(filepath.Join(r.out, name))
+	if err != nil {
+		return nil, err
+	}
+	hash := sha256.New()
+	_, err = io.Copy(hash, f)
+	return hash.Sum(nil), errors.Join(err, f.Close())
 }

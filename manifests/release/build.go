@@ -28,6 +28,14 @@ func linux(arch string) platform {
 // macOS only has keelsonctl, for use as a plugin of kubectl.
 func macOS(arch string) platform { return platform{"darwin", arch, []string{"./cmd/keelsonctl"}} }
 
+// platforms returns all that a release is built for.
+func platforms() (all []platform) {
+	for _, arch := range architectures {
+		all = append(all, linux(arch), macOS(arch))
+	}
+	return all
+}
+
 func (p platform) String() string { return p.system + "-" + p.arch }
 
 // folder returns the folder of the programs for a platform.

@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command release builds what a release of keelson consists of, for linux on amd64 and arm64: archives, packages for
-// Debian and Red Hat, a container image, and the Helm chart. "make release" runs it.
+// Debian and Red Hat, a container image, the Helm chart, and the kubectl plugin with its manifest for krew.
+// "make release" runs it.
 //
 // Equal commits and equal versions of Go give equal bytes: the files carry the commit's time, and no trace of the
 // machine.

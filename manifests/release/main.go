@@ -21,6 +21,8 @@ type release struct {
 	commit string    // that is built
 	date   time.Time // of the commit, and of all files
 	tags   string    // build tags, with commas between
+	// downloads is the URL below which the files will be published. It may be empty.
+	downloads string
 
 	version     string // of keelson
 	etcdVersion string // of the compatible etcd
@@ -32,15 +34,16 @@ func main() {
 	commit := flag.String("commit", "", "the commit that is built")
 	date := flag.String("date", "", "the commit's time in RFC 3339")
 	tags := flag.String("tags", "", "build tags, with commas between")
+	downloads := flag.String("downloads", "", "the URL below which the files will be published, for krew's manifest")
 	flag.Parse()
-	if err := run(*commit, *date, *tags); err != nil {
+	if err := run(*commit, *date, *tags, *downloads); err != nil {
 		log.Fatal(err)
 	}
 }
 
 // run builds everything into the folder dist of the checkout, which has the man pages and completions already. It is
 // started in the folder of this program.
-func run(commit, date, tags string) error {
+func run(commit, date, tags, downloads string) error {
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		return err
@@ -49,13 +52,11 @@ func run(commit, date, tags string) error {
 	if err != nil {
 		return fmt.Errorf("read the commit's time: %w", err)
 	}
-	r := &release{root: root, out: filepath.Join(root, "dist"), commit: commit, date: committed, tags: tags}
-	for _, arch := range architectures {
-		for _, p := range []platform{linux(arch), macOS(arch)} {
-			log.Printf("building the programs for %s", p)
-			if err := r.build(p); err != nil {
-				return err
-			}
+	r := &release{root: root, out: filepath.Join(root, "dist"), commit: commit, date: committed, tags: tags, downloads: downloads}
+	for _, p := range platforms() {
+		log.Printf("building the programs for %s", p)
+		if err := r.build(p); err != nil {
+			return err
 		}
 	}
 	if err := r.readVersions(); err != nil {
@@ -78,6 +79,11 @@ func (r *release) pack() error {
 			return fmt.Errorf("make the packages for %s: %w", arch, err)
 		}
 	}
+	for _, p := range platforms() {
+		if err := r.pluginArchive(p); err != nil {
+			return fmt.Errorf("make the plugin's archive for %s: %w", p, err)
+		}
+	}
 	log.Print("making the image")
 	if err := r.image(); err != nil {
 		return fmt.Errorf("make the image: %w", err)
@@ -85,5 +91,9 @@ func (r *release) pack() error {
 	if err := r.chart(); err != nil {
 		return fmt.Errorf("pack the Helm chart: %w", err)
 	}
-	return r.sums()
+	if err := r.sums(); err != nil {
+		return err
+	}
+	// The manifest stays out of the checksums, which must not depend on where the release is published.
+	return r.krewManifest()
 }

@@ -7,6 +7,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"crypto/sha256"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
+	"go.yaml.in/yaml/v3"
 )
 
 // packed makes a release of small files in place of the programs, whose content is their name and architecture.
@@ -85,6 +87,8 @@ func TestReproducible(t *testing.T) {
 		"keelson-0.2.0-linux-amd64.tar.gz", "keelson-0.2.0-linux-arm64.tar.gz", "keelson-0.2.0.tgz",
 		"keelson_0.2.0_amd64.deb", "keelson_0.2.0_arm64.deb",
 		"keelsonctl-0.2.0-darwin-amd64.tar.gz", "keelsonctl-0.2.0-darwin-arm64.tar.gz",
+		"kubectl-keelson-0.2.0-darwin-amd64.tar.gz", "kubectl-keelson-0.2.0-darwin-arm64.tar.gz",
+		"kubectl-keelson-0.2.0-linux-amd64.tar.gz", "kubectl-keelson-0.2.0-linux-arm64.tar.gz",
 	}
 	if !slices.Equal(names, want) {
 		t.Errorf("the release has the files %q, want %q", names, want)
@@ -210,6 +214,47 @@ func TestMacOSArchive(t *testing.T) {
 	for name, want := range map[string]string{"keelsonctl": "macOS arm64", "kubectl-keelson": "keelsonctl", "UNTESTED": untested} {
 		if got := contents[folder+"/"+name]; got != want {
 			t.Errorf("%s is %q, want %q", name, got, want)
+		}
+	}
+}
+
+// TestKrew follows the manifest as krew does, which accepts only regular files and folders.
+func TestKrew(t *testing.T) {
+	r := packed(t)
+	r.downloads = "https://example.com/v0.2.0/"
+	var manifest struct {
+		Spec struct {
+			Version   string
+			Platforms []struct {
+				Selector struct {
+					Labels struct{ OS, Arch string } `yaml:"matchLabels"`
+				}
+				URI, SHA256, Bin string
+				Files            []struct{ From string }
+			}
+		}
+	}
+	if err := errors.Join(r.krewManifest(), yaml.Unmarshal(r.read(t, "keelson.yaml"), &manifest)); err != nil {
+		t.Fatal(err)
+	}
+	if manifest.Spec.Version != "v0.2.0" || len(manifest.Spec.Platforms) != 4 {
+		t.Fatalf("the manifest has %+v", manifest)
+	}
+	for _, p := range manifest.Spec.Platforms {
+		archive := r.read(t, strings.TrimPrefix(p.URI, r.downloads))
+		if sum := fmt.Sprintf("%x", sha256.Sum256(archive)); sum != p.SHA256 {
+			t.Errorf("%s has the checksum %s, and not %s", p.URI, sum, p.SHA256)
+		}
+		_, contents := list(t, decompress(t, bytes.NewReader(archive)))
+		program := map[string]string{"linux": "keelsonctl ", "darwin": "macOS "}[p.Selector.Labels.OS] + p.Selector.Labels.Arch
+		if got := contents[strings.TrimSuffix(p.Files[0].From, "*")+p.Bin]; got != program {
+			t.Errorf("the plugin in %s is %q, want %q", p.URI, got, program)
+		}
+		entries := tar.NewReader(decompress(t, bytes.NewReader(archive)))
+		for header, err := entries.Next(); err == nil; header, err = entries.Next() {
+			if header.Typeflag != tar.TypeReg {
+				t.Errorf("%s is not a regular file", header.Name)
+			}
 		}
 	}
 }
