@@ -4,16 +4,15 @@
 package ctl
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
 
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/connect"
@@ -27,7 +26,7 @@ type podFlags struct {
 	needs               *cli.Needs
 	pods                []string
 	kubeconfig, context string
-	// objects has --kubeconfig and --context, which name the cluster of the objects.
+	// objects has the flags of kubectl, which name the cluster of the objects.
 	objects *kube.Flags
 }
 
@@ -75,6 +74,10 @@ func (p *podFlags) apply(cmd *cobra.Command) error {
 			return nil
 		}
 	}
+	if f.Changed(clientcmd.FlagInsecure) {
+		return errors.New("--insecure-skip-tls-verify only applies to a direct connection to a member. For kube-apiserver, " +
+			"pass --certificate-authority, or set insecure-skip-tls-verify in the kubeconfig")
+	}
 	for _, name := range slices.Concat(connect.DirectFlags, []string{settingsFlag}) {
 		if f.Changed(name) {
 			return fmt.Errorf("--%s does not apply to a connection through kube-apiserver, which uses the Pod's own address and "+
@@ -87,14 +90,14 @@ func (p *podFlags) apply(cmd *cobra.Command) error {
 	}
 
 	// The printed commands repeat these flags. They may be run in another shell, whose current cluster is another one.
-	p.objects.Pin(f)
-	host := kube.Flags{Kubeconfig: p.kubeconfig, Context: p.context}
-	if p.kubeconfig == "" { // the context of one file says nothing about another file
-		host = kube.Flags{Kubeconfig: p.objects.Kubeconfig, Context: cmp.Or(p.context, p.objects.Context)}
-	}
-	// A running ui must not follow "kubectl config use-context".
-	config := sync.OnceValues(func() (*rest.Config, error) { return host.Config(p.env.Warn) })
-	p.env.Connection.Relays = relay.NewPods(cmd.Context(), relay.Cluster{Config: config, Pods: pods}, p.env.Warn)
+	p.objects.Pin()
+	host := p.objects.Other("pod-", p.kubeconfig, p.context)
+	p.env.Connection.Relays = relay.NewPods(cmd.Context(), relay.Cluster{
+		Config:    func() (*rest.Config, error) { return host.Config(p.env.Warn) },
+		Pods:      pods,
+		HasPrefix: f.Changed("prefix"),
+		Waiting:   p.env.Waiting,
+	}, p.env.Warn)
 	if p.env.IsPlugin {
 		takeNamespace(p.needs.Namespace, p.objects)
 	}
@@ -109,10 +112,8 @@ func (p *podFlags) checkUnused(f *pflag.FlagSet) error {
 			return fmt.Errorf("--%s only applies with --pod. Pass the members' Pods with --pod NAMESPACE/NAME", name)
 		}
 	}
-	for _, name := range []string{kube.KubeconfigFlag, kube.ContextFlag} {
-		if f.Changed(name) && p.needs.KubeAPIServer == nil && !p.env.IsPlugin {
-			return fmt.Errorf(`--%s only applies with --pod. Add --pod, or run the command with "%s"`, name, cli.PluginCommand)
-		}
+	if given := p.objects.Given(); len(given) > 0 && p.needs.KubeAPIServer == nil && !p.env.IsPlugin {
+		return fmt.Errorf(`--%s only applies with --pod. Add --pod, or run the command with "%s"`, given[0], cli.PluginCommand)
 	}
 	return nil
 }

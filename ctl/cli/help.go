@@ -10,12 +10,15 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"keelson.io/keelson/ctl/kube"
 )
 
 // The titles under which the help lists flags.
 const (
 	ownFlags        = "Flags"
 	connectionFlags = "Connection flags (as in etcdctl)"
+	kubectlFlags    = "Flags for kube-apiserver (as in kubectl)"
 	relayFlags      = "Flags for connecting through kube-apiserver"
 	locationFlags   = "Backup location flags (S3 and encryption)"
 	globalFlags     = "Global flags"
@@ -44,7 +47,7 @@ func (a *Env) PrintHelp(cmd *cobra.Command) {
 	} else {
 		section("Commands", listCommands(cmd, ""))
 	}
-	for _, title := range []string{ownFlags, connectionFlags, relayFlags, locationFlags, globalFlags} {
+	for _, title := range []string{ownFlags, connectionFlags, kubectlFlags, relayFlags, locationFlags, globalFlags} {
 		section(title, a.listFlags(cmd, title))
 	}
 	section("Description", cmd.Long)
@@ -93,6 +96,8 @@ func (a *Env) titleOfFlag(cmd *cobra.Command, f *pflag.Flag) string {
 	switch {
 	case a.Connection.HasFlag(f):
 		return connectionFlags
+	case kube.IsFlag(f):
+		return kubectlFlags
 	case slices.Contains(PodFlags, f.Name):
 		return relayFlags
 	case strings.HasPrefix(f.Name, "s3-"), f.Name == "identity", f.Name == "encrypt-to":

@@ -6,23 +6,17 @@ package kube
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
-	"time"
 
 	"github.com/spf13/pflag"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/dynamic"
-	_ "k8s.io/client-go/plugin/pkg/client/auth" // kubectl's providers: oidc, and the advice for gcp and azure
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
 // requestTimeout is above kube-apiserver's own limit, whose error says more.
-const requestTimeout = 70 * time.Second
+const requestTimeout = "70s"
 
 // The flags that name a cluster.
 const (
@@ -30,10 +24,18 @@ const (
 	ContextFlag    = "context"
 )
 
-// Flags name a cluster as kubectl's flags do.
+// kubectlAnnotation marks the flags that mean the same in kubectl.
+const kubectlAnnotation = "kubectl"
+
+// Flags name a cluster and an identity, as kubectl's flags do.
 type Flags struct {
-	Kubeconfig, Context string
-	dryRun              dryRun
+	kubeconfig *kubeconfig
+	overrides  clientcmd.ConfigOverrides
+	dryRun     dryRun
+
+	set *pflag.FlagSet
+	// prefix begins the names of the flags for the kubeconfig and the context.
+	prefix string
 }
 
 // AddFlags adds the flags.
@@ -44,9 +46,70 @@ func (f *Flags) AddFlags(flags *pflag.FlagSet) {
 
 // AddKubeconfig is AddFlags for a command that changes nothing.
 func (f *Flags) AddKubeconfig(flags *pflag.FlagSet) {
-	flags.StringVar(&f.Kubeconfig, KubeconfigFlag, "", "Path to the kubeconfig file. Defaults to kubectl's kubeconfig, "+
+	names := clientcmd.RecommendedConfigOverrideFlags("")
+	names.ClusterOverrideFlags.APIServer.ShortName = "s"
+	names.Timeout.Default = requestTimeout
+	// The commands have their own --namespace. --user, --password and --insecure-skip-tls-verify are etcdctl's, and
+	// --username is of no use without a password.
+	names.ContextOverrideFlags.Namespace.LongName = ""
+	names.ContextOverrideFlags.AuthInfoName.LongName = ""
+	names.AuthOverrideFlags.Username.LongName = ""
+	names.AuthOverrideFlags.Password.LongName = ""
+	names.ClusterOverrideFlags.InsecureSkipTLSVerify.LongName = ""
+
+	f.kubeconfig = &kubeconfig{}
+	f.set = pflag.NewFlagSet("", pflag.ContinueOnError)
+	f.set.StringVar(&f.kubeconfig.path, KubeconfigFlag, "", "Path to the kubeconfig file. Defaults to kubectl's kubeconfig, "+
 		"or else to the admin kubeconfig of kubeadm, k3s or RKE2.")
-	flags.StringVar(&f.Context, ContextFlag, "", "Name of the kubeconfig context to use.")
+	clientcmd.BindOverrideFlags(&f.overrides, f.set, names)
+	f.set.VisitAll(func(flag *pflag.Flag) {
+		flag.Annotations = map[string][]string{kubectlAnnotation: {}}
+		flags.AddFlag(flag)
+	})
+}
+
+// IsFlag says whether a flag is one of kubectl's, and not a command's own flag with the same name.
+func IsFlag(flag *pflag.Flag) bool { return flag.Annotations[kubectlAnnotation] != nil }
+
+// Given returns the names of kubectl's flags that are set.
+func (f *Flags) Given() (names []string) {
+	f.set.VisitAll(func(flag *pflag.Flag) {
+		if flag.Changed {
+			names = append(names, flag.Name)
+		}
+	})
+	return names
+}
+
+// Pin sets the flags that were left out, so that they select the same cluster in any shell: the current context, and
+// the kubeconfig if $KUBECONFIG names a single file. A broken kubeconfig is left for Config to report.
+func (f *Flags) Pin() {
+	content, err := f.kubeconfig.Load()
+	if err != nil || clientcmdapi.IsConfigEmpty(content) {
+		return
+	}
+	if context := f.context(content); context != "" {
+		_ = f.set.Set(ContextFlag, context) // the flags take any text
+	}
+	if files := filepath.SplitList(os.Getenv(clientcmd.RecommendedConfigPathEnvVar)); len(files) == 1 {
+		_ = f.set.Set(KubeconfigFlag, cmp.Or(f.kubeconfig.path, files[0]))
+	}
+}
+
+// Other returns the cluster that another kubeconfig or another context selects. Either may be empty. The names of their
+// flags begin with prefix.
+//
+// The remaining flags don't apply to another cluster, so that no token is sent to a server for which it was not meant.
+func (f *Flags) Other(prefix, path, context string) *Flags {
+	other := &Flags{kubeconfig: f.kubeconfig, prefix: prefix}
+	other.overrides.CurrentContext = context
+	other.overrides.Timeout = f.overrides.Timeout
+	if path != "" && path != f.kubeconfig.path {
+		other.kubeconfig = &kubeconfig{path: path}
+	} else if context == f.overrides.CurrentContext || path+context == "" {
+		return f
+	}
+	return other
 }
 
 // DryRun says whether --dry-run is given.
@@ -73,87 +136,4 @@ func (d *dryRun) Set(text string) error {
 			"or omit both --dry-run and --apply to preview without contacting kube-apiserver")
 	}
 	return nil
-}
-
-func (f *Flags) load() clientcmd.ClientConfig {
-	rules := clientcmd.NewDefaultClientConfigLoadingRules()
-	rules.ExplicitPath = f.Kubeconfig
-	rules.MigrationRules = nil
-	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: f.Context})
-}
-
-// Pin sets the flags that were left out, so that they select the same cluster in any shell: the current context, and
-// the kubeconfig if $KUBECONFIG names a single file. A broken kubeconfig is left for Config to report.
-func (f *Flags) Pin(flags *pflag.FlagSet) {
-	raw, err := f.load().RawConfig()
-	if err != nil || raw.CurrentContext+f.Context == "" {
-		return
-	}
-	_ = flags.Set(ContextFlag, cmp.Or(f.Context, raw.CurrentContext)) // the flags take any text
-	if files := filepath.SplitList(os.Getenv(clientcmd.RecommendedConfigPathEnvVar)); len(files) == 1 {
-		_ = flags.Set(KubeconfigFlag, cmp.Or(f.Kubeconfig, files[0]))
-	}
-}
-
-// Namespace returns the namespace that kubectl would take without -n.
-func (f *Flags) Namespace() (string, error) {
-	namespace, _, err := f.load().Namespace()
-	if clientcmd.IsEmptyConfig(err) {
-		return metav1.NamespaceDefault, nil
-	}
-	return namespace, err
-}
-
-// onNodes are the kubeconfigs of an administrator that kubeadm, k3s and RKE2 write.
-var onNodes = []string{"/etc/kubernetes/admin.conf", "/etc/rancher/k3s/k3s.yaml", "/etc/rancher/rke2/rke2.yaml"}
-
-// findOnNode sets --kubeconfig if the user has named none, and this machine has exactly one of onNodes.
-func (f *Flags) findOnNode() bool {
-	found := slices.DeleteFunc(slices.Clone(onNodes), func(path string) bool {
-		_, err := os.Stat(path)
-		return err != nil
-	})
-	if f.Kubeconfig != "" || os.Getenv(clientcmd.RecommendedConfigPathEnvVar) != "" || len(found) != 1 {
-		return false
-	}
-	f.Kubeconfig = found[0]
-	return true
-}
-
-// Config returns how the server is reached. It passes the warnings of the server to warn. In a Pod without a
-// kubeconfig, it is that of the Pod's ServiceAccount.
-func (f *Flags) Config(warn func(string)) (*rest.Config, error) {
-	config, err := f.load().ClientConfig()
-	if clientcmd.IsEmptyConfig(err) && f.findOnNode() {
-		warn("using " + f.Kubeconfig + ", because no other kubeconfig was found")
-		config, err = f.load().ClientConfig()
-	}
-	if clientcmd.IsEmptyConfig(err) {
-		return nil, errors.New("no kubeconfig was found. Pass one with --kubeconfig, " +
-			"such as /etc/kubernetes/admin.conf on kubeadm or /etc/rancher/k3s/k3s.yaml on k3s")
-	} else if err != nil {
-		return nil, fmt.Errorf("can't load the kubeconfig: %w", err)
-	}
-	config.UserAgent = "keelsonctl"
-	config.Timeout = requestTimeout
-	config.WarningHandler = &warnings{warn: warn}
-	config.QPS = -1 // the caller bounds the requests in flight, and the server has its own fairness
-	return config, nil
-}
-
-// Connect returns a client with the Config. It sends no request.
-func (f *Flags) Connect(warn func(string)) (*Client, error) {
-	config, err := f.Config(warn)
-	if err != nil {
-		return nil, err
-	}
-	client, err := rest.UnversionedRESTClientFor(dynamic.ConfigFor(config))
-	if err != nil {
-		return nil, fmt.Errorf("can't load the kubeconfig: %w", err)
-	}
-	c := &Client{Server: config.Host, rest: client, objects: dynamic.New(client), discovery: &discovery{groups: map[string]group{}}}
-	if f.dryRun {
-		c = c.ForDryRun()
-	}
-	return c, nil
 }

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -36,6 +37,10 @@ type Cluster struct {
 	Config func() (*rest.Config, error)
 	// Pods has the values of --pod. Without any, kubeadm's Pods are used.
 	Pods []string
+	// HasPrefix says that the user has passed --prefix.
+	HasPrefix bool
+	// Waiting tells the user what takes long, until done is called.
+	Waiting func(what string) (done func())
 }
 
 // find returns how a relay is started in each Pod, by NAMESPACE/NAME.
@@ -48,6 +53,7 @@ func (c Cluster) find(ctx context.Context, warn func(string)) (map[string]execFu
 	if err != nil {
 		return nil, fmt.Errorf("can't load the kubeconfig: %w", err)
 	}
+	defer c.Waiting("kube-apiserver")() // not before, because a login may use the terminal
 	var pods []corev1.Pod
 	if len(c.Pods) == 0 {
 		pods, err = kubeadmPods(ctx, client)
@@ -69,7 +75,7 @@ func kubeadmPods(ctx context.Context, client coreclient.CoreV1Interface) ([]core
 	switch {
 	case apierrors.IsForbidden(err):
 		return nil, fmt.Errorf("can't look for the Pods of keelson: %w. You need the permissions to list pods and to create pods/exec "+
-			"in kube-system. Use an administrator's kubeconfig, or %s", err, useNode)
+			"in kube-system. Use an administrator's kubeconfig or --as, or %s", err, useNode)
 	case err != nil:
 		return nil, unreachable(err)
 	case len(list.Items) == 0:
@@ -81,23 +87,36 @@ func kubeadmPods(ctx context.Context, client coreclient.CoreV1Interface) ([]core
 }
 
 // namedPods leaves out the Pods that don't exist, as long as one does. A StatefulSet may be replacing a Pod.
-func namedPods(ctx context.Context, client coreclient.CoreV1Interface, values []string, warn func(string)) (pods []corev1.Pod, _ error) {
-	var missing []string
-	for _, value := range values {
-		name, err := parsePod(value)
-		if err != nil {
+func namedPods(ctx context.Context, client coreclient.CoreV1Interface, values []string, warn func(string)) (pods []corev1.Pod, err error) {
+	type answer struct {
+		name metav1.ObjectMeta
+		pod  *corev1.Pod
+		err  error
+	}
+	answers := make([]answer, len(values))
+	for i, value := range values {
+		if answers[i].name, err = parsePod(value); err != nil {
 			return nil, err
 		}
-		pod, err := client.Pods(name.Namespace).Get(ctx, name.Name, metav1.GetOptions{})
+	}
+	var requests sync.WaitGroup
+	for i := range answers {
+		a := &answers[i]
+		requests.Go(func() { a.pod, a.err = client.Pods(a.name.Namespace).Get(ctx, a.name.Name, metav1.GetOptions{}) })
+	}
+	requests.Wait()
+
+	var missing []string
+	for _, a := range answers {
 		switch {
-		case err == nil:
-			pods = append(pods, *pod)
-		case apierrors.IsForbidden(err): // the permission for pods/exec is enough if the Pod has one container
-			pods = append(pods, corev1.Pod{ObjectMeta: name})
-		case apierrors.IsNotFound(err):
-			missing = append(missing, name.Namespace+"/"+name.Name)
+		case a.err == nil:
+			pods = append(pods, *a.pod)
+		case apierrors.IsForbidden(a.err): // the permission for pods/exec is enough if the Pod has one container
+			pods = append(pods, corev1.Pod{ObjectMeta: a.name})
+		case apierrors.IsNotFound(a.err):
+			missing = append(missing, a.name.Namespace+"/"+a.name.Name)
 		default:
-			return nil, unreachable(err)
+			return nil, unreachable(a.err)
 		}
 	}
 	if len(pods) == 0 {

@@ -7,19 +7,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/xtaci/smux"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 
 	"keelson.io/keelson/ctl/cli"
-	"keelson.io/keelson/ctl/connect"
 	"keelson.io/keelson/server/memory"
 )
 
@@ -58,10 +53,11 @@ func run(ctx context.Context, a *cli.Env, cgroup string) error {
 	if err != nil {
 		return err
 	}
-	if err := checkMember(ctx, &a.Connection, dial); err != nil {
+	g, err := askMember(ctx, &a.Connection, dial)
+	if err != nil {
 		return err
 	}
-	if err := json.NewEncoder(a.Out).Encode(greeting{Protocol: protocol, User: a.Connection.CommonName}); err != nil {
+	if err := json.NewEncoder(a.Out).Encode(g); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -70,31 +66,6 @@ func run(ctx context.Context, a *cli.Env, cgroup string) error {
 	go func() { ended <- watchRoom(ctx, cgroup) }()
 	go func() { ended <- serve(ctx, a.Streams, dial, silenceLimit) }()
 	return <-ended
-}
-
-// checkMember returns why the member can't serve reads. The caller takes the first relay that greets it, and must not
-// prefer such a member to a healthy one.
-func checkMember(ctx context.Context, c *connect.Connection, dial dialer) error {
-	conn, err := grpc.NewClient("passthrough:///member", grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return dial(ctx) }))
-	if err != nil {
-		return err
-	}
-	defer func() { _ = conn.Close() }() // it has only asked
-	status, err := connect.Within(ctx, c.DialTimeout+c.CommandTimeout, func(ctx context.Context) (*pb.StatusResponse, error) {
-		return pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
-	})
-	switch {
-	case connect.Refused(err): // the caller may log in with a password
-		return nil
-	case err != nil:
-		return fmt.Errorf("the member does not answer at %s (%s)", c.Endpoints[0], connect.Reason(err))
-	case status.IsLearner:
-		return errors.New("the member is a learner, and serves no reads yet")
-	case status.Leader == 0:
-		return errors.New("the member has no leader")
-	}
-	return nil
 }
 
 // serve connects each stream of the caller to the member, until the caller has gone.

@@ -18,7 +18,7 @@ const (
 	useNode       = "run keelsonctl as root on a node that runs keelson"
 	checkKubelet  = `check with "kubectl exec" that the Pod is running and that kube-apiserver can reach its kubelet, or ` + useNode
 	checkNetwork  = "check your network, and retry"
-	getPermission = "you need the permission to create pods/exec in the Pod's namespace. Use an administrator's kubeconfig, or " + useNode
+	getPermission = "you need the permission to create pods/exec in the Pod's namespace. Use an administrator's kubeconfig or --as, or " + useNode
 )
 
 // failure says why a Pod has no relay. The advice is separate, because it is often the same for all Pods.

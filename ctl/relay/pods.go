@@ -10,59 +10,86 @@ import (
 	"net"
 	"slices"
 	"sync"
+
+	"keelson.io/keelson/ctl/connect"
 )
 
 // Pods are the Pods of a cluster's members, each with at most one relay. They implement connect.Relays. An endpoint is
 // a Pod's name as NAMESPACE/NAME.
 type Pods struct {
-	ctx  context.Context // of the command, because a relay outlives the request that has started it
-	find func(context.Context) (map[string]execFunc, error)
-	warn func(string)
+	ctx     context.Context // of the command, because a relay outlives the request that has started it
+	cluster Cluster
+	find    func(context.Context) (map[string]execFunc, error)
+	warn    func(string)
 
 	mu       sync.Mutex
 	execs    map[string]execFunc
 	sessions map[string]*session
+	store    *store // that Start has chosen
 }
 
 // NewPods returns the Pods that a Cluster names. Nothing is contacted before Start, and all relays end with ctx.
 func NewPods(ctx context.Context, cluster Cluster, warn func(string)) *Pods {
 	find := func(ctx context.Context) (map[string]execFunc, error) { return cluster.find(ctx, warn) }
-	return &Pods{ctx: ctx, find: find, warn: warn, sessions: map[string]*session{}}
+	return &Pods{ctx: ctx, find: find, warn: warn, cluster: cluster, sessions: map[string]*session{}}
 }
 
-// Start implements connect.Relays. It starts all relays at once, so that it need not wait for a lost node.
-func (p *Pods) Start(ctx context.Context) (endpoints []string, user string, err error) {
+// Start implements connect.Relays. It starts all relays at once, and chooses a store.
+func (p *Pods) Start(ctx context.Context) (endpoints []string, user connect.PodUser, err error) {
 	execs, err := p.find(ctx)
 	if err != nil {
-		return nil, "", err
+		return nil, user, err
 	}
 	p.mu.Lock()
-	p.execs = execs
+	p.execs = maps.Clone(execs)
 	p.mu.Unlock()
 
-	type result struct {
-		name string
-		err  error
-	}
 	sessions := p.startAll()
-	results := make(chan result, len(sessions))
-	for name, s := range sessions {
-		go func() { results <- result{name, s.await(ctx)} }()
-	}
-	failures := map[string]error{}
-	for range sessions {
-		r := <-results
-		if r.err == nil {
-			names := slices.Sorted(maps.Keys(sessions))
-			first := slices.Index(names, r.name)
-			return slices.Concat(names[first:], names[:first]), sessions[r.name].user, nil
-		}
-		failures[r.name] = r.err
-	}
+	done := p.cluster.Waiting("keelson's Pods")
+	answers := takeSurvey(ctx, sessions)
+	done()
 	if ctx.Err() != nil {
-		return nil, "", ctx.Err()
+		return nil, user, ctx.Err()
 	}
-	return nil, "", joinFailures(failures)
+	chosen, err := answers.choose(p.cluster.HasPrefix)
+	if err != nil {
+		return nil, user, err
+	}
+	endpoints = p.keepOnly(chosen, answers.stores)
+	first := slices.Index(endpoints, chosen.pods[0])
+	return slices.Concat(endpoints[first:], endpoints[:first]), sessions[chosen.pods[0]].greeting.PodUser, nil
+}
+
+// keepOnly forgets the Pods of all stores but one, and returns the remaining Pods. Some of those may not have greeted.
+func (p *Pods) keepOnly(chosen *store, all []*store) (endpoints []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, other := range all {
+		if other == chosen {
+			continue
+		}
+		if p.store == nil { // a command that connects again has been told
+			p.warn("skipping a second store, in which no namespaces were found. To read from that store, pass " + other.flag())
+		}
+		for _, pod := range other.pods {
+			delete(p.execs, pod)
+		}
+	}
+	p.store = chosen
+	return slices.Sorted(maps.Keys(p.execs))
+}
+
+// await waits for the relay in a Pod. It rejects a relay that greets after Start, and belongs to another store.
+func (p *Pods) await(ctx context.Context, pod string, s *session) error {
+	if err := s.await(ctx); err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if storeOf(pod, s.greeting) != p.store.id {
+		return &failure{"it belongs to another store than the Pod " + p.store.pods[0], "pass only the Pods of one store with --pod"}
+	}
+	return nil
 }
 
 // Await implements connect.Relays. A command calls it if the first member's history is incomplete, so Await warns of
@@ -73,7 +100,7 @@ func (p *Pods) Await(ctx context.Context) (endpoints []string) {
 		if !isWorthWaiting {
 			continue
 		}
-		if err := s.await(ctx); err == nil {
+		if err := p.await(ctx, name, s); err == nil {
 			endpoints = append(endpoints, name)
 		} else if ctx.Err() == nil {
 			p.warn(fmt.Sprintf("the member in the Pod %s may have more of the history, but can't be asked: %v", name, err))
@@ -88,7 +115,7 @@ func (p *Pods) Dial(ctx context.Context, endpoint string) (net.Conn, error) {
 	if s == nil {
 		return nil, fmt.Errorf("the Pod %s no longer exists", endpoint)
 	}
-	if err := s.await(ctx); err != nil {
+	if err := p.await(ctx, endpoint, s); err != nil {
 		return nil, err
 	}
 	return openStream(s.mux)

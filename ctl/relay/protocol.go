@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/xtaci/smux"
+
+	"keelson.io/keelson/ctl/connect"
 )
 
 // protocol is the version of the greeting and of the multiplexer's frames. The two ends may be of different releases.
@@ -22,8 +24,12 @@ const protocol = 1
 // greeting is the first line that a relay prints.
 type greeting struct {
 	Protocol int `json:"protocol"`
-	// User is the common name of the certificate with which the relay connects. It is empty if there is no certificate.
-	User string `json:"user"`
+	connect.PodUser
+	// ClusterID and Members describe the member's store. Each is 0 if the member does not tell the relay.
+	ClusterID uint64 `json:"clusterID,omitempty"`
+	Members   int    `json:"members,omitempty"`
+	// HasNamespaces says that the store has the key systemNamespace.
+	HasNamespaces bool `json:"hasNamespaces,omitempty"`
 }
 
 // readGreeting reads the first line, which must fit into the reader's buffer.

@@ -81,7 +81,7 @@ func inProcess(t *testing.T, cgroup string, flags ...string) execFunc {
 
 func podsOf(t *testing.T, execs map[string]execFunc) *Pods {
 	t.Helper()
-	p := NewPods(limited(t), Cluster{}, func(string) {})
+	p := NewPods(limited(t), Cluster{Waiting: func(string) func() { return func() {} }}, func(string) {})
 	p.find = func(context.Context) (map[string]execFunc, error) { return execs, nil }
 	return p
 }
@@ -133,6 +133,9 @@ func TestAuthenticationWithoutCertificate(t *testing.T) {
 	must(t, second(admin.UserAdd(ctx, "root", "secret")), second(admin.UserGrantRole(ctx, "root", "root")), second(admin.AuthEnable(ctx)))
 	pods := podsOf(t, map[string]execFunc{"db/keelson-0": inProcess(t, t.TempDir(), "--endpoints", member.Endpoint())})
 	wantError(t, second(connectThrough(t, pods)), "the Pod db/keelson-0 has no client certificate", "--user")
+	if pods.store.id.cluster == 0 {
+		t.Error("the relay has not learnt the cluster ID, so it can't tell two such stores apart")
+	}
 }
 
 func TestMemberWithoutLeader(t *testing.T) {
@@ -172,6 +175,7 @@ func TestLearner(t *testing.T) {
 // TestSlowRelayOfAnotherMember needs the history of a member whose relay starts after the time that a member has for
 // an answer.
 func TestSlowRelayOfAnotherMember(t *testing.T) {
+	t.Parallel()
 	members := harness.StartMembers(t, harness.Keelson, 2, harness.Options{}, nil)
 	members[0].Stop()
 	members[0].WithArgs("--history-retention=0").Restart()
@@ -185,7 +189,7 @@ func TestSlowRelayOfAnotherMember(t *testing.T) {
 	pods := podsOf(t, map[string]execFunc{
 		"a/quick": inProcess(t, t.TempDir(), "--endpoints", members[0].Endpoint()),
 		"a/slow": func(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) error {
-			<-time.After(3 * time.Second) // the fault that is under test
+			<-time.After(stragglerLimit + 3*time.Second) // the fault that is under test
 			return slow(ctx, stdin, stdout, stderr)
 		},
 	})
@@ -208,7 +212,8 @@ func TestSlowRelayOfAnotherMember(t *testing.T) {
 }
 
 func TestLostNode(t *testing.T) {
-	member := harness.Start(t, harness.Keelson, harness.Options{})
+	t.Parallel()
+	member := harness.StartMembers(t, harness.Keelson, 2, harness.Options{}, nil)[0]
 	pods := podsOf(t, map[string]execFunc{
 		"a/lost": func(ctx context.Context, _ io.Reader, _, _ io.Writer) error {
 			<-ctx.Done()

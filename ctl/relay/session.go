@@ -32,10 +32,10 @@ type session struct {
 	// isRetry says that the Pod's previous relay has failed to start.
 	isRetry bool
 
-	// greeted is closed when the relay runs. user and mux are set by then.
-	greeted chan struct{}
-	user    string
-	mux     *smux.Session
+	// greeted is closed when the relay runs. greeting and mux are set by then.
+	greeted  chan struct{}
+	greeting greeting
+	mux      *smux.Session
 
 	// ended is closed when the relay has failed to start, or has ended. cause and restart are set by then.
 	ended   chan struct{}
@@ -86,7 +86,7 @@ func (s *session) connect(output *bufio.Reader, streams duplex) error {
 	if err != nil {
 		return err
 	}
-	s.user = g.User
+	s.greeting = g
 	if s.mux, err = smux.Client(streams, multiplexing(silenceLimit)); err != nil {
 		return err
 	}

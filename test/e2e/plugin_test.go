@@ -64,6 +64,7 @@ func TestPlugin(t *testing.T) {
 		{"keys", func(l laptop) { pluginLacksKeys(l, opts.EncryptionFile) }},
 		{"reads", pluginReadsInBulk},
 		{"permissions", pluginNeedsExec},
+		{"identity", pluginImpersonates},
 		{"reconnection", pluginReconnects},
 		{"member down", pluginPassesOverMember},
 		{"no kubelet, no Pods", pluginLacksPods},
@@ -251,13 +252,44 @@ func pluginNeedsExec(l laptop) {
 	l.keelsonctl("undelete cm/settings -n shop --apply", 0, "created")
 }
 
+// pluginImpersonates reads and writes as the user in --as, with a kubeconfig from a pipe and a token of its own.
+func pluginImpersonates(l laptop) {
+	l.kubectl("create serviceaccount sudoer -n shop")
+	l.kubectl("create clusterrole sudo --verb impersonate --resource users,groups")
+	l.kubectl("create clusterrolebinding sudo --clusterrole sudo --serviceaccount shop:sudoer")
+	token := l.kubectl("create token sudoer -n shop")
+	path := l.copyKubeconfig()
+	l.kubectl("config unset users --kubeconfig " + path)
+	kubeconfig := l.kubectl("config view --raw --kubeconfig " + path)
+	try := func(command string, code int, parts ...string) error {
+		args := append(strings.Fields(command), "--kubeconfig=/dev/stdin", "--token="+token)
+		out, got := l.run(kubeconfig, l.ctl, args...)
+		if got != code || strings.Contains(out, token) {
+			return fmt.Errorf("%s has the exit code %d, or prints the token:\n%s", command, got, out)
+		}
+		return containsAll(out, parts...)
+	}
+	const asRoot = " --as root --as-group system:masters"
+	eventually(l.T, "the permission to impersonate", func() error { return try("get ns"+asRoot, 0, "shop") })
+	check(l.T, try("get ns", 1, `User "system:serviceaccount:shop:sudoer" cannot list`))
+
+	l.kubectl("create configmap sudo -n shop")
+	l.kubectl("delete cm/sudo -n shop")
+	check(l.T, try("undelete cm/sudo -n shop --apply"+asRoot, 0))
+	l.kubectl("delete cm/sudo -n shop")
+	l.kubectl("create configmap sudo -n shop --from-literal=mode=other")
+	check(l.T, try("undelete cm/sudo -n shop --apply"+asRoot, 1,
+		"--as=root --as-group=system:masters --context=", "--kubeconfig=YOUR_KUBECONFIG --token=YOUR_TOKEN"))
+}
+
 func pluginReconnects(l laptop) {
 	past, err := controlplane.ServePast(l.Context(), l.ctl, l.TempDir(), "--kubeconfig", l.cluster.Kubeconfig())
 	check(l.T, err)
 	defer func() { check(l.T, past.Stop(context.Background())) }()
 	kubeconfig := l.copyKubeconfig()
 	log := filepath.Join(l.TempDir(), "ui.log")
-	ui, err := proc.Start(proc.Spec{Name: "ui", Binary: l.ctl, Args: []string{"ui"}, Env: []string{"KUBECONFIG=" + kubeconfig}, LogPath: log})
+	args := []string{"ui", "--as=root", "--as-group=system:masters"}
+	ui, err := proc.Start(proc.Spec{Name: "ui", Binary: l.ctl, Args: args, Env: []string{"KUBECONFIG=" + kubeconfig}, LogPath: log})
 	check(l.T, err)
 	defer func() { check(l.T, ui.Kill()) }() // its relays must end without a word from it
 	var url string
@@ -281,7 +313,7 @@ func pluginReconnects(l laptop) {
 	l.kubelet.KillProcesses()
 	eventually(l.T, "a diff in the UI", func() error {
 		change := l.get(url + "api/change?namespace=shop&object=configmaps/settings&revision=" + revision)
-		return containsAll(change, "mode: second", "kubectl keelson revert configmaps/settings", "--context=", "--kubeconfig=")
+		return containsAll(change, "mode: second", "kubectl keelson revert configmaps/settings", "--as=root", "--context=", "--kubeconfig=")
 	})
 }
 

@@ -50,11 +50,9 @@ func (o *options) applies() bool { return o.apply || o.kube.DryRun() }
 // takeNamespace takes the namespace of the kubeconfig's context, as kubectl does, unless a flag names one.
 func (o *options) takeNamespace(cmd *cobra.Command, r *history.Reader) (err error) {
 	if !cmd.Flags().Changed("namespace") && !r.AllNamespaces {
-		if r.Namespace, err = o.kube.Namespace(); err != nil {
-			return fmt.Errorf("can't load the kubeconfig: %w", err)
-		}
+		r.Namespace, err = o.kube.Namespace()
 	}
-	return nil
+	return err
 }
 
 // narrow adds to a scope what the arguments and the shared flags say.

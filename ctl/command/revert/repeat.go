@@ -11,6 +11,7 @@ import (
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/connect"
 	"keelson.io/keelson/ctl/fill"
+	"keelson.io/keelson/ctl/kube"
 	"keelson.io/keelson/undo"
 )
 
@@ -21,8 +22,7 @@ var (
 		"since", "to", "until", "by", "namespace", "all-namespaces", "selector", "include", "include-unknown", "force", "prune",
 		"apply", "dry-run", "partial", "reveal", "output", "restore-status", "without-status",
 	}
-	clusterFlags = []string{"kubeconfig", "context"}
-	undoFlags    = []string{"exclude", "fallback", "other-cluster", "wait"}
+	undoFlags = []string{"exclude", "fallback", "other-cluster", "wait"}
 )
 
 // commands returns the builder of the printed commands. These find the member's settings again, and with them its
@@ -38,10 +38,8 @@ func (c *command) commands() undo.Commands {
 		isOfFallback := f.Name == "timeline" && c.SourceFlags.Snapshot == ""
 		switch {
 		case slices.Contains(ownFlags, f.Name), f.Annotations[fill.FromSettings] != nil:
-		case slices.Contains(clusterFlags, f.Name):
-			if value := f.Value.String(); value != "" { // kubectl would not find the kubeconfig of the node
-				b.ClusterFlags = append(b.ClusterFlags, cli.FlagWord(f.Name, value))
-			}
+		case kube.IsFlag(f):
+			b.ClusterFlags = append(b.ClusterFlags, words...)
 		case slices.Contains(undoFlags, f.Name), isOfFallback:
 			b.UndoFlags = append(b.UndoFlags, words...)
 		case connectionFlags.Lookup(f.Name) != nil, slices.Contains(cli.PodFlags, f.Name), f.Name == "settings":

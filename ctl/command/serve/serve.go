@@ -75,7 +75,7 @@ authenticates and authorizes them. In this mode, Secrets are never served. See d
 func (c *command) check(cmd *cobra.Command) (err error) {
 	delegateFlags := []string{"tls-cert-file", "tls-private-key-file"}
 	if !c.IsRelayed() {
-		delegateFlags = append(delegateFlags, "kubeconfig", "context")
+		delegateFlags = append(delegateFlags, c.cluster.Given()...)
 	}
 	for _, name := range delegateFlags {
 		if cmd.Flags().Changed(name) && !c.delegate {
