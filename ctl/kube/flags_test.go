@@ -98,8 +98,8 @@ func TestErrorNamesWhatIsMissing(t *testing.T) {
 func TestMissingContextOnNode(t *testing.T) {
 	original := onNodes
 	t.Cleanup(func() { onNodes = original })
-	onNodes = []string{pipe(t, twoContexts+"current-context: host")}
 	for content, isFound := range map[string]bool{"": true, twoContexts: false} {
+		onNodes = []string{pipe(t, twoContexts+"current-context: host")}
 		f := parse(t)
 		t.Setenv("KUBECONFIG", pipe(t, content))
 		f.Pin()
