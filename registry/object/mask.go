@@ -1,0 +1,92 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package object
+
+import (
+	"encoding/json/jsontext"
+
+	"github.com/fxamacker/cbor/v2"
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// Numbers of fields in Kubernetes' messages.
+const (
+	unknownType      = 1
+	typeKind         = 2
+	secretData       = 2
+	secretStringData = 4
+	entryName        = 1
+	entryValue       = 2
+)
+
+// Digest returns what stands for the value of a Secret's entry. The result must be valid base64, as the data in JSON is.
+type Digest func(name string, value []byte) string
+
+// MaskSecret replaces the values of a Secret's data and annotations by their digests. An object of another kind keeps
+// its content. Errors: ErrEncrypted, ErrNoObject.
+func MaskSecret(value []byte, digest Digest) ([]byte, error) {
+	return rewrite(value, digest.ofProtobuf,
+		func(object map[string]jsontext.Value) error { return inJSON.mask(object, digest) },
+		func(object map[string]cbor.RawMessage) error { return inCBOR.mask(object, digest) })
+}
+
+// mayBeSecret is also true for a value that has lost its kind.
+func mayBeSecret(kind string) bool { return kind == "Secret" || kind == "" }
+
+// namesRelease says whether an annotation is one with which Helm names the release of an object. The commands group
+// writes by these.
+func namesRelease(annotation string) bool {
+	return annotation == "meta.helm.sh/release-name" || annotation == "meta.helm.sh/release-namespace"
+}
+
+func (d Digest) ofProtobuf(unknown []byte) ([]byte, error) {
+	typeMeta, err := last(unknown, unknownType)
+	if err != nil {
+		return nil, err
+	}
+	kind, err := last(typeMeta.bytes, typeKind)
+	if err != nil || !mayBeSecret(string(kind.bytes)) {
+		return unknown, err
+	}
+	return editField(unknown, unknownRaw, func(secret []byte) (_ []byte, err error) {
+		for _, number := range []protowire.Number{secretData, secretStringData} {
+			if secret, err = editField(secret, number, d.ofEntry); err != nil {
+				return nil, err
+			}
+		}
+		return editField(secret, objectMetadata, func(meta []byte) ([]byte, error) { return editField(meta, metaAnnotations, d.ofEntry) })
+	})
+}
+
+// ofEntry masks an entry of a map in protobuf.
+func (d Digest) ofEntry(entry []byte) ([]byte, error) {
+	name, err := last(entry, entryName)
+	if err != nil || namesRelease(string(name.bytes)) {
+		return entry, err
+	}
+	return editField(entry, entryValue, func(value []byte) ([]byte, error) { return []byte(d(string(name.bytes), value)), nil })
+}
+
+func (e named[Raw]) mask(object map[string]Raw, digest Digest) error {
+	if !mayBeSecret(e.text(object["kind"])) {
+		return nil
+	}
+	maskEntries := func(entries map[string]Raw) (err error) {
+		for name, value := range entries {
+			if namesRelease(name) {
+				continue
+			}
+			if entries[name], err = e.marshal(digest(name, value)); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	for _, field := range []string{"data", "stringData"} {
+		if err := e.edit(object, field, maskEntries); err != nil {
+			return err
+		}
+	}
+	return e.edit(object, "metadata", func(meta map[string]Raw) error { return e.edit(meta, "annotations", maskEntries) })
+}
