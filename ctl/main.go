@@ -39,6 +39,7 @@ func Main() {
 // execute runs the command of a command line, which begins with the program, and returns the exit code.
 func execute(ctx context.Context, commandLine []string, s cli.Streams) int {
 	s = s.Guarded()
+	defer cli.EraseStatus()
 	args, isPlugin := pluginArguments(commandLine)
 	root := newRoot(s, isPlugin)
 	args, err := cleanArguments(args)

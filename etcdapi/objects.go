@@ -4,11 +4,14 @@
 package etcdapi
 
 import (
+	"bytes"
 	"context"
 	"math"
 
 	"go.etcd.io/etcd/server/v3/auth"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"keelson.io/keelson/etcdapi/authority"
@@ -50,18 +53,44 @@ func (s *objectsService) Usage(ctx context.Context, r *objectspb.UsageRequest) (
 	return resp, nil
 }
 
-// Versions sends the versions that the keys of a range had in a period.
+// rangesOf returns the ranges of a request.
+func rangesOf(r *objectspb.VersionsRequest) (ranges []past.Range, _ error) {
+	if len(r.Ranges) == 0 {
+		return []past.Range{{Key: r.Key, End: r.RangeEnd}}, nil
+	}
+	for _, one := range r.Ranges {
+		ranges = append(ranges, past.Range{Key: one.Key, End: one.RangeEnd})
+	}
+	if !past.Ordered(ranges) {
+		return nil, status.Error(codes.InvalidArgument, "keelson: the ranges overlap, are empty or are out of order. Sort them by their keys")
+	}
+	if len(ranges) > 1 && (r.Limit > 0 || len(r.FromKey) > 0) {
+		return nil, status.Error(codes.InvalidArgument, "keelson: a page can't have several ranges. Ask for one range at a time")
+	}
+	return ranges, nil
+}
+
+// Versions sends the versions that the keys of some ranges had in a period.
 func (s *objectsService) Versions(r *objectspb.VersionsRequest, stream grpc.ServerStreamingServer[objectspb.VersionsResponse]) error {
 	ctx := stream.Context()
+	ranges, err := rangesOf(r)
+	if err != nil {
+		return err
+	}
 	var floor int64 // the oldest revision that the user may read
 	check := func(info *auth.AuthInfo) error {
-		if s.auth.Enabled() {
-			floor = s.store.ReadableFrom(info.Username, r.Key, r.RangeEnd)
+		for _, one := range ranges {
+			if err := s.auth.MayRead(one.Key, one.End)(info); err != nil {
+				return err
+			}
+			if s.auth.Enabled() {
+				floor = max(floor, s.store.ReadableFrom(info.Username, one.Key, one.End))
+			}
 		}
-		return s.auth.MayRead(r.Key, r.RangeEnd)(info)
+		return nil
 	}
 	return grpcError(s.auth.ReadInParts(ctx, check, func(unchanged func() error) error {
-		period, err := s.period(ctx, r, floor)
+		period, err := s.period(ctx, r, ranges, floor)
 		if err != nil {
 			return err
 		}
@@ -69,10 +98,14 @@ func (s *objectsService) Versions(r *objectspb.VersionsRequest, stream grpc.Serv
 		if r.Limit > 0 && period.Until > s.store.Revision() {
 			return sqlstore.ErrFutureRevision
 		}
-		q := past.Query{
-			Key: r.Key, End: r.RangeEnd, From: r.FromKey, Since: period.Since, Until: period.Until, Changed: r.Changed,
-			Oldest: period.Oldest, Withheld: r.Withheld,
-		}
+		q := past.QueryOf(ranges)
+		q.From = r.FromKey
+		q.Since = period.Since
+		q.Until = period.Until
+		q.Oldest = period.Oldest
+		q.Changed = r.Changed
+		q.Withheld = r.Withheld
+		q.NoValues = r.Detail == objectspb.Detail_DETAIL_NONE
 		if period.Since >= floor { // the next key is the name of an object
 			admit, release := s.admitInTurn(ctx)
 			period.NextKey, err = s.store.CutPage(ctx, &q, int(r.Limit), admit)
@@ -103,7 +136,7 @@ func (s *objectsService) Versions(r *objectspb.VersionsRequest, stream grpc.Serv
 		readable := past.Query{Since: floor, Until: math.MaxInt64}
 		err = s.store.Versions(ctx, q, admit, func(v past.Version) error {
 			if readable.Selects(&v) {
-				response.Versions = append(response.Versions, versionOf(&v))
+				response.Versions = append(response.Versions, versionOf(&v, r))
 			}
 			return nil
 		})
@@ -115,15 +148,22 @@ func (s *objectsService) Versions(r *objectspb.VersionsRequest, stream grpc.Serv
 }
 
 // period returns the revisions of the period that a request names, for a user who may read from floor on.
-func (s *objectsService) period(ctx context.Context, r *objectspb.VersionsRequest, floor int64) (*objectspb.Period, error) {
-	p := &objectspb.Period{Shorter: s.store.Shorter(r.Key), HasBackups: &s.hasBackups}
-	var err error
-	if p.Since, p.SinceMax, err = s.revisionsAt(ctx, r, r.Since, 0); err != nil {
+func (s *objectsService) period(ctx context.Context, r *objectspb.VersionsRequest, ranges []past.Range, floor int64) (*objectspb.Period, error) {
+	q := past.QueryOf(ranges)
+	key, err := s.store.Latest(ctx, &q)
+	if err != nil {
+		return nil, err
+	}
+	p := &objectspb.Period{Shorter: s.store.Shorter(key), HasBackups: &s.hasBackups, Ranges: int64(len(r.Ranges)), MaskId: maskID}
+	if p.Apart, err = s.store.Apart(ctx, ranges[:len(r.Ranges)]); err != nil {
+		return nil, err
+	}
+	if p.Since, p.SinceMax, err = s.revisionsAt(ctx, q, r.Since, 0); err != nil {
 		return nil, err
 	}
 	if r.Since.GetAt() != nil && proto.Equal(r.Since, r.Until) {
 		p.Until, p.UntilMax = p.Since, p.SinceMax
-	} else if p.Until, p.UntilMax, err = s.revisionsAt(ctx, r, r.Until, s.store.Revision()); err != nil {
+	} else if p.Until, p.UntilMax, err = s.revisionsAt(ctx, q, r.Until, s.store.Revision()); err != nil {
 		return nil, err
 	}
 	if p.Since == p.Until {
@@ -131,18 +171,18 @@ func (s *objectsService) period(ctx context.Context, r *objectspb.VersionsReques
 			return nil, err
 		}
 	}
-	named, err := s.store.Named(ctx, r.Key)
+	named, err := s.store.Named(ctx, key)
 	if err != nil {
 		return nil, err
 	}
-	if p.Oldest, p.OldestTime, err = s.store.Oldest(ctx, r.Key); err != nil {
+	if p.Oldest, p.OldestTime, err = s.store.Oldest(ctx, key); err != nil {
 		return nil, err
 	}
 	// That part of the history may be of a release that kept no Secrets. Clients then answer for the other resources.
-	if past.ResourceOfRange(r.Key) == "secrets" && max(p.Since, 1) < p.Oldest {
+	if past.ResourceOfRange(key) == "secrets" && max(p.Since, 1) < p.Oldest {
 		p.Shorter = true
 	}
-	if p.Crowded, p.OthersOldest, p.OthersOldestTime, err = s.store.Crowded(ctx, r.Key); err != nil {
+	if p.Crowded, p.OthersOldest, p.OthersOldestTime, err = s.store.Crowded(ctx, key); err != nil {
 		return nil, err
 	}
 	if p.Crowded != "" {
@@ -166,15 +206,15 @@ func (s *objectsService) period(ctx context.Context, r *objectspb.VersionsReques
 	return p, err
 }
 
-// revisionsAt returns the lowest and the highest revision that a moment may mean for the range of a request.
-func (s *objectsService) revisionsAt(ctx context.Context, r *objectspb.VersionsRequest, m *objectspb.Moment, otherwise int64) (low, high int64, err error) {
+// revisionsAt returns the lowest and the highest revision that a moment may mean for the keys of a query.
+func (s *objectsService) revisionsAt(ctx context.Context, q past.Query, m *objectspb.Moment, otherwise int64) (low, high int64, err error) {
 	switch at := m.GetAt().(type) {
 	case *objectspb.Moment_Revision:
 		return at.Revision, at.Revision, nil
 	case *objectspb.Moment_Time:
 		admit, release := s.admitInTurn(ctx)
 		defer release()
-		return s.store.RevisionsAt(ctx, r.Key, r.RangeEnd, at.Time, admit)
+		return s.store.RevisionsAt(ctx, q, at.Time, admit)
 	}
 	return otherwise, otherwise, nil
 }
@@ -190,9 +230,15 @@ func (s *objectsService) admitInTurn(ctx context.Context) (admit sqlstore.Admit,
 	return admit, func() { part.release() }
 }
 
-func versionOf(v *past.Version) *objectspb.Version {
-	return &objectspb.Version{
+// versionOf returns as much of a version as a request asks for.
+func versionOf(v *past.Version, r *objectspb.VersionsRequest) *objectspb.Version {
+	sent := &objectspb.Version{
 		Key: v.Key, Revision: v.Revision, NextRevision: v.End, CreateRevision: v.CreateRevision, Version: v.Row.Version, Lease: v.Lease,
-		Deleted: v.Tombstone, Value: v.Value, Time: max(v.Time, -v.Time), Approximate: v.Time < 0, Withheld: v.Withheld,
+		Deleted: v.Tombstone, Time: max(v.Time, -v.Time), Approximate: v.Time < 0, Withheld: v.Withheld,
+		Value: reduced(v.Key, v.Value, r.Detail, r.MaskSecrets),
 	}
+	if len(sent.Value) > 0 && !bytes.Equal(sent.Value, v.Value) {
+		sent.Size = int64(len(v.Value))
+	}
+	return sent
 }

@@ -48,6 +48,7 @@ type watchSession struct {
 	*watchService
 	stream  grpc.ServerStream
 	watches *watch.Stream
+	masks   bool // keelsonctl wants no values of Secrets
 
 	// sending is held while a response is sent, with all its fragments, because the receiver sends refusals and the
 	// sender everything else.
@@ -77,6 +78,7 @@ func (s *watchService) Watch(stream pb.Watch_WatchServer) error {
 		watchService: s,
 		stream:       stream,
 		watches:      s.store.NewWatchStream(),
+		masks:        wantsMasks(stream.Context()),
 		answered:     make(chan struct{}, 1),
 		traits:       make(map[int64]*watchTraits),
 	}
@@ -280,6 +282,12 @@ func (w *watchSession) sendBatch(batch watch.Batch) error {
 		delete(w.traits, batch.WatchID)
 		w.mu.Unlock()
 	case watch.Events:
+		if w.masks {
+			var err error
+			if response.Events, err = maskedEvents(batch.Events); err != nil {
+				return err
+			}
+		}
 		if w.noteEvents(batch.WatchID) {
 			// If a refusal came between two fragments, etcd's client would drop those that it has.
 			w.sending.Lock()

@@ -11,20 +11,24 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
-// RevisionsAt returns the lowest and the highest revision that a time may mean for the keys of a range. The time is in
+// RevisionsAt returns the lowest and the highest revision that a time may mean for the keys of a query. The time is in
 // milliseconds since 1970. The revisions are equal unless the range has, or may have lost, a write that could be on
 // either side of the time: one without a time, or one that an etcd proposed and this member applied after the time.
 // In a range of several resources, the lost writes of a crowded resource do not count.
 //
 // Another range may have writes between low and the time. If the clocks of the members differ, the answer is as exact
 // as they are. admit and the errors are as for Versions.
-func (s *Store) RevisionsAt(ctx context.Context, key, end []byte, time int64, admit Admit) (low, high int64, err error) {
+func (s *Store) RevisionsAt(ctx context.Context, q past.Query, time int64, admit Admit) (low, high int64, err error) {
 	if low, high, err = s.boundsAt(ctx, time); err != nil || high <= low {
 		return low, low, err
 	}
 	// The bounds come from whole seconds, and from writes of any key. The writes between them have their own times.
 	var unsure []int64
-	q := past.Query{Key: key, End: end, Since: low, Until: high, Changed: true, Withheld: true, Oldest: math.MaxInt64}
+	q.Since = low
+	q.Until = high
+	q.Changed = true
+	q.Withheld = true
+	q.Oldest = math.MaxInt64
 	err = s.Versions(ctx, q, admit, func(v past.Version) error {
 		switch {
 		case v.Revision <= q.Since:
@@ -37,6 +41,10 @@ func (s *Store) RevisionsAt(ctx context.Context, key, end []byte, time int64, ad
 		}
 		return nil
 	})
+	if err != nil {
+		return 0, 0, err
+	}
+	key, err := s.Latest(ctx, &q)
 	if err != nil {
 		return 0, 0, err
 	}

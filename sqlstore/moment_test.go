@@ -78,7 +78,7 @@ func (f timed) propose(key string) {
 
 func (f timed) revisionsAt(key string, time int64) [2]int64 {
 	f.t.Helper()
-	low, high, err := f.store.RevisionsAt(f.t.Context(), []byte(key), nil, time, nil)
+	low, high, err := f.store.RevisionsAt(f.t.Context(), past.Query{Key: []byte(key)}, time, nil)
 	if err != nil {
 		f.t.Fatal(err)
 	}

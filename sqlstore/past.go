@@ -160,8 +160,9 @@ func (s *Store) rowsOf(ctx context.Context, writes []write, a *sqldb.Arena) ([]s
 	return rows, err
 }
 
-// Versions passes the versions that a query selects to fn: first those in the store, in the order of keys and
-// revisions, then those that compactions have removed. A version may come twice. fn may keep the versions.
+// Versions passes the versions that a query selects to fn: first those in the store, then those that compactions have
+// removed. The store's versions are in the order of keys and revisions, unless the query needs no values. A version may
+// come twice. fn may keep the versions.
 //
 // admit is called before each read, unless it is nil. By then, the store holds nothing that it read earlier. Errors:
 // past.ErrDeleted, sqldb.ErrBehind, ctx's, admit's, fn's, and those of the databases.
@@ -189,11 +190,11 @@ func (s *Store) versionsIn(ctx context.Context, view *mvcc.View, q past.Query, a
 	var found []write
 	size := 0
 	read := func() error {
-		err := s.readWrites(ctx, found, admit, nil, func(w write, r sqldb.Row) error { return fn(past.Version{Row: r, End: w.end}) })
+		err := s.passWrites(ctx, found, q.NoValues, admit, fn)
 		found, size = found[:0], 0
 		return err
 	}
-	view.Entries(q.Start(), q.End, func(e *mvcc.Entry) bool {
+	add := func(e *mvcc.Entry) bool {
 		for i := range e.Len() {
 			m, end := e.Meta(i), nextRevision(e, i)
 			if selects(&q, m, end) {
@@ -207,11 +208,39 @@ func (s *Store) versionsIn(ctx context.Context, view *mvcc.View, q past.Query, a
 			}
 		}
 		return true
-	})
-	if err != nil {
-		return err
+	}
+	for _, r := range q.Ranges() {
+		if view.Entries(r.Key, r.End, add); err != nil {
+			return err
+		}
 	}
 	return read()
+}
+
+// passWrites passes the versions of some writes to fn. Without values, only the rows of deletions are read, because the
+// index has no times.
+func (s *Store) passWrites(ctx context.Context, writes []write, noValues bool, admit Admit, fn func(v past.Version) error) error {
+	pass := func(w write, r sqldb.Row) error { return fn(past.Version{Row: r, End: w.end}) }
+	if !noValues {
+		return s.readWrites(ctx, writes, admit, nil, pass)
+	}
+	if admit != nil {
+		if err := admit(readBytes); err != nil {
+			return err
+		}
+	}
+	var deletions []write
+	for _, w := range writes {
+		if w.Tombstone() {
+			deletions = append(deletions, w)
+			continue
+		}
+		row := sqldb.Row{Key: []byte(w.key), Revision: w.Revision, CreateRevision: w.Create, Version: w.Number, Lease: w.Lease}
+		if err := pass(w, row); err != nil {
+			return err
+		}
+	}
+	return s.readWrites(ctx, deletions, admit, nil, pass)
 }
 
 // selects says whether a query selects a write, which the write at end has replaced.
@@ -300,4 +329,14 @@ func (s *Store) Crowded(ctx context.Context, key []byte) (resource string, other
 // Named returns the revision from which on Versions knows every write in a range, at least without its content.
 func (s *Store) Named(ctx context.Context, key []byte) (int64, error) {
 	return s.past.Named(ctx, key)
+}
+
+// Latest returns the key with which Oldest, Shorter, Crowded and Named answer for all ranges of a query.
+func (s *Store) Latest(ctx context.Context, q *past.Query) ([]byte, error) {
+	return s.past.Latest(ctx, q)
+}
+
+// Apart returns the positions of the ranges whose histories may begin later than those of most resources.
+func (s *Store) Apart(ctx context.Context, ranges []past.Range) ([]int64, error) {
+	return s.past.Apart(ctx, ranges)
 }

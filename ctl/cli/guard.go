@@ -40,6 +40,7 @@ type guard struct {
 func (g *guard) Write(data []byte) (int, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	EraseStatus()
 	text := append(g.begun, data...)
 	g.begun = nil
 	for i := max(len(text)-utf8.UTFMax+1, 0); i < len(text); i++ {

@@ -62,6 +62,7 @@ func (p *pipe) Write(data []byte) (written int, err error) {
 	if p.stuck {
 		return 0, errAbandoned
 	}
+	EraseStatus() // the reader may print to the same terminal
 	for written < len(data) {
 		piece := p.piece[:copy(p.piece[:], data[written:])]
 		err := Await(p.ctx, func() error {

@@ -70,12 +70,14 @@ func (p *Progress) set(done int64) {
 	p.done = done
 	now := time.Now()
 	if p.tty != nil {
-		if p.bar == nil && now.Sub(p.start) >= barDelay {
+		if now.Sub(p.start) < barDelay {
+			return
+		}
+		EraseStatus()
+		if p.bar == nil {
 			p.bar = pb.Full.New(0).SetTotal(p.total).Set(pb.Bytes, !p.count).Set("prefix", p.title+" ").SetWriter(p.tty).Start()
 		}
-		if p.bar != nil {
-			p.bar.SetCurrent(done)
-		}
+		p.bar.SetCurrent(done)
 		return
 	}
 	if now.Sub(p.last) >= ProgressInterval {

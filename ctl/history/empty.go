@@ -22,16 +22,16 @@ import (
 var errEnough = errors.New("enough versions")
 
 // known passes every version that the source knows to fn, until fn returns false. An etcd knows the current ones.
-func (o *Reader) known(ctx context.Context, s versions.Selection, fn func(versions.Version) bool) (versions.Period, error) {
+func (o *Reader) known(ctx context.Context, s versions.Selection, detail versions.Detail, fn func(versions.Version) bool) (versions.Period, error) {
 	pass := func(v versions.Version) error {
 		if !fn(v) {
 			return errEnough
 		}
 		return nil
 	}
-	p, err := o.Source.Read(ctx, versions.Query{Selection: s, Withheld: true}, pass)
+	p, err := o.Source.Read(ctx, versions.Query{Selection: s, Withheld: true, Detail: detail}, pass)
 	if errors.Is(err, versions.ErrNoHistory) {
-		p, err = o.Source.Read(ctx, versions.Query{Selection: s, Since: versions.Newest}, pass)
+		p, err = o.Source.Read(ctx, versions.Query{Selection: s, Since: versions.Newest, Detail: detail}, pass)
 		p.Oldest = p.Since
 		p.Named = p.Since
 	}
@@ -41,9 +41,9 @@ func (o *Reader) known(ctx context.Context, s versions.Selection, fn func(versio
 	return ByName(p), err
 }
 
-// anyVersion returns some version that the source knows. Its Key is empty if there is none.
+// anyVersion returns some version that the source knows, without its value. Its Key is empty if there is none.
 func (o *Reader) anyVersion(ctx context.Context, s versions.Selection) (found versions.Version, p versions.Period, err error) {
-	p, err = o.known(ctx, s, func(v versions.Version) bool {
+	p, err = o.known(ctx, s, versions.NoValue, func(v versions.Version) bool {
 		found = v
 		return false
 	})
@@ -122,7 +122,7 @@ func (o *Reader) checkNamespace(ctx context.Context, parts []part) error {
 		}
 	}
 	var names []string
-	p, err := o.known(ctx, namespaces, func(v versions.Version) bool {
+	p, err := o.known(ctx, namespaces, versions.NoValue, func(v versions.Version) bool {
 		names = append(names, v.Object.Name)
 		return true
 	})
@@ -160,7 +160,7 @@ func (o *Reader) checkNames(ctx context.Context, references []Reference, since v
 		if had[r.Name] {
 			continue
 		}
-		q := versions.Query{Selection: o.Selection(r), Since: since, Until: since, Withheld: true}
+		q := versions.Query{Selection: o.Selection(r), Since: since, Until: since, Withheld: true, Detail: versions.NoValue}
 		p, err := o.Source.Read(ctx, q, func(versions.Version) error { return nil })
 		if err != nil {
 			return err
@@ -169,13 +169,22 @@ func (o *Reader) checkNames(ctx context.Context, references []Reference, since v
 			return nil
 		}
 		o.WarnOfCrowded(periods[r.Name])
-		return fmt.Errorf("%s does not exist%s, and has not existed at any time since %s", r, o.Where(r), Beginning(periods[r.Name]))
+		return fmt.Errorf("%s does not exist%s, and has not existed at any time since %s%s",
+			r, o.Where(r), Beginning(periods[r.Name]), o.HintOnNamespaces(ctx, r))
 	}
 	return nil
 }
 
 // suggest returns the end of a message that offers the one of names that is nearest to a misspelt name, if one is near.
 func suggest(given string, names []string) string {
+	if best := nearest(given, names); best != "" {
+		return fmt.Sprintf(". Did you mean %q?", best)
+	}
+	return ""
+}
+
+// nearest returns the one of names that is nearest to a misspelt name, or "" if none is near.
+func nearest(given string, names []string) string {
 	best := ""
 	least := min(len(given)/3, 2) + 1
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
@@ -187,10 +196,7 @@ func suggest(given string, names []string) string {
 			least = d
 		}
 	}
-	if best == "" {
-		return ""
-	}
-	return fmt.Sprintf(". Did you mean %q?", best)
+	return best
 }
 
 // distance counts the letters that must be added, removed, replaced or swapped to turn a into b.

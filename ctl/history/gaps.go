@@ -55,7 +55,7 @@ func (o *Reader) CheckHistory(ctx context.Context, since versions.Moment) (Short
 	o.Late = Short{}
 	for _, resource := range slices.Sorted(maps.Keys(periods)) {
 		p := periods[resource]
-		if p.Oldest > first.Oldest {
+		if p.Oldest > first.Oldest && p.Resource != nil {
 			o.Late[resource] = p.Period
 		}
 		isBesideOthers := p.Oldest > first.Oldest && p.Name == ""

@@ -121,41 +121,6 @@ func (o *Reader) Selection(t Reference) versions.Selection {
 	return s
 }
 
-// InNamespace selects everything in a namespace, and the Namespace itself. An empty namespace stands for all objects.
-// It knows the custom resources whose CRDs have existed since a point in time. The next CheckHistory covers those CRDs.
-func (o *Reader) InNamespace(ctx context.Context, namespace string, since versions.Moment) ([]versions.Selection, error) {
-	all := map[string]registry.Resource{} // by name
-	for _, t := range manifest.Builtins() {
-		all[cli.ResourceName(t.Group, t.Plural)] = t.Resource
-	}
-	crds := versions.Query{Selection: o.Selection(Reference{Type: manifest.Definitions}), Since: since}
-	_, err := o.Read(ctx, crds, func(v versions.Version) error {
-		// The versions of a CRD may differ in the scope.
-		if t, ok := crdOf(v); ok && !all[cli.ResourceName(t.Group, t.Plural)].Namespaced {
-			all[cli.ResourceName(t.Group, t.Plural)] = t.Resource
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	delete(all, manifest.Namespaces.Plural)
-	selections := []versions.Selection{{Prefix: o.Prefix, Resource: &manifest.Namespaces.Resource, Name: namespace}}
-	for _, r := range all {
-		if r.Namespaced || namespace == "" {
-			selections = append(selections, versions.Selection{Prefix: o.Prefix, Resource: &r, Namespace: namespace})
-		}
-	}
-	return selections, nil
-}
-
-// WithoutEventsAndLeases leaves out Events and Leases, which say little later.
-func WithoutEventsAndLeases(selections []versions.Selection) []versions.Selection {
-	return slices.DeleteFunc(selections, func(s versions.Selection) bool {
-		return s.Resource != nil && IsEventOrLease(s.Resource.Plural)
-	})
-}
-
 // IsEventOrLease says whether a resource has Events or Leases.
 func IsEventOrLease(plural string) bool {
 	return slices.Contains([]string{"events", "leases", "leasecandidates", "masterleases", "peerserverleases"}, plural)

@@ -43,6 +43,8 @@ type Reader struct {
 	// Late has the resources whose histories begin later than the others, as of the last CheckHistory.
 	Late Short
 
+	definitions []crd // once they are read
+
 	periods map[string]part // that were read since the last CheckHistory, by resource
 	// nonEmpty has the namespaces in which a read has found something.
 	nonEmpty map[string]bool
@@ -111,6 +113,7 @@ func (o *Reader) AddFlagsForAll(cmd *cobra.Command) {
 func (o *Reader) repeat(run func() error) (err error) {
 	for range 3 {
 		o.periods = nil
+		o.definitions = nil
 		if err = run(); !errors.Is(err, versions.ErrDeleted) {
 			break
 		}
@@ -124,6 +127,7 @@ func (o *Reader) open(ctx context.Context, prefixGiven bool) (err error) {
 	if o.AllNamespaces {
 		o.Namespace = ""
 	}
+	o.SourceOptions.MasksSecrets = !o.Reveal && o.SourceOptions.Undo == nil
 	if o.Source == nil {
 		o.From, err = o.SourceFlags.Open(ctx, o.SourceOptions)
 	} else {
@@ -147,6 +151,9 @@ func (o *Reader) Read(ctx context.Context, q versions.Query, fn func(versions.Ve
 		o.WarnOfPlugin(ctx, v)
 		return fn(v)
 	})
+	if err == nil {
+		err = CheckGroup(q.Selection, p)
+	}
 	if err != nil {
 		return p, err
 	}

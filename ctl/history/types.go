@@ -84,8 +84,11 @@ func (o *Reader) types(ctx context.Context, name string) ([]manifest.Type, error
 
 // crds returns the CRDs that the source knows, in the order of their groups.
 func (o *Reader) crds(ctx context.Context) ([]crd, error) {
+	if o.definitions != nil {
+		return o.definitions, nil
+	}
 	byKey := map[string]crd{}
-	_, err := o.known(ctx, o.Selection(Reference{Type: manifest.Definitions}), func(v versions.Version) bool {
+	_, err := o.known(ctx, o.Selection(Reference{Type: manifest.Definitions}), versions.Metadata, func(v versions.Version) bool {
 		if !v.Deleted && v.Revision > byKey[v.Key].revision {
 			if d, ok := crdOf(v); ok {
 				byKey[v.Key] = d
@@ -93,9 +96,13 @@ func (o *Reader) crds(ctx context.Context) ([]crd, error) {
 		}
 		return true
 	})
-	return slices.SortedFunc(maps.Values(byKey), func(a, b crd) int {
+	if err != nil {
+		return nil, err
+	}
+	o.definitions = slices.SortedFunc(maps.Values(byKey), func(a, b crd) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Plural, b.Plural))
-	}), err
+	})
+	return o.definitions, nil
 }
 
 // crdOf returns what a version of a CRD defines. If its content can't be had, its name tells the resource, which is

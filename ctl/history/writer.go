@@ -62,7 +62,7 @@ func editOf(v versions.Version) Edit {
 	w := Edit{
 		Time: v.Time, Approximate: v.Approximate, Revision: v.Revision, Operation: "update",
 		Object: cli.ResourceName(v.Object.Group, v.Object.Resource) + "/" + v.Object.Name, Namespace: v.Object.Namespace,
-		Size: len(v.Value),
+		Size: v.Size(),
 	}
 	switch {
 	case v.Deleted:

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -63,6 +64,7 @@ func (o *Reader) EachWrite(ctx context.Context, args []string, since versions.Mo
 	p := newPairing(fn)
 	p.WriteOptions = options
 	for _, s := range selections {
+		// The metadata is not enough, because sometimes only the changed fields tell the writer.
 		period, err := o.Read(ctx, versions.Query{Selection: s, Since: since, Changed: true, Withheld: true}, p.add)
 		if err != nil {
 			return 0, err
@@ -84,22 +86,27 @@ func (o *Reader) EachWrite(ctx context.Context, args []string, since versions.Mo
 }
 
 // withUndefined adds the other resources that were written since a point in time. The store has no CRD for them, as for
-// those of an aggregated API server. One read of all keys can't replace the others: each resource has its own history.
+// those of an aggregated API server.
 func (o *Reader) withUndefined(ctx context.Context, selections []versions.Selection, since versions.Moment) ([]versions.Selection, error) {
-	known := map[[2]string]bool{}
+	others := versions.Selection{Prefix: o.Prefix}
 	for _, s := range selections {
-		known[[2]string{s.Resource.Group, s.Resource.Plural}] = true
+		others.Except = append(others.Except, s.Group...)
+		if s.Resource != nil {
+			others.Except = append(others.Except, *s.Resource)
+		}
 	}
-	q := versions.Query{Selection: versions.Selection{Prefix: o.Prefix}, Since: since, Changed: true, Withheld: true}
+	isSelected := func(group, plural string) bool {
+		return slices.ContainsFunc(selections, func(s versions.Selection) bool { return s.Has(group, plural) })
+	}
+	q := versions.Query{Selection: others, Since: since, Changed: true, Withheld: true, Detail: versions.NoValue}
 	period, err := o.Source.Read(ctx, q, func(v versions.Version) error {
-		if id := [2]string{v.Object.Group, v.Object.Resource}; !known[id] {
-			known[id] = true
-			r := registry.Resource{Group: id[0], Plural: id[1], Namespaced: v.Object.Namespace != ""}
+		if k := v.Object; !isSelected(k.Group, k.Resource) {
+			r := registry.Resource{Group: k.Group, Plural: k.Resource, Namespaced: k.Namespace != ""}
 			selections = append(selections, versions.Selection{Prefix: o.Prefix, Resource: &r})
 		}
 		return nil
 	})
-	if plural, group, _ := strings.Cut(period.Crowded, "."); !known[[2]string{group, plural}] {
+	if plural, group, _ := strings.Cut(period.Crowded, "."); !isSelected(group, plural) {
 		o.WarnOfCrowded(period) // no write may be left that tells of the resource
 	}
 	return selections, unlessDenied(err)

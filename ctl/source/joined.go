@@ -98,12 +98,16 @@ type laterVersion struct {
 func (s *joinedQuery) read(ctx context.Context, earlier, later versions.Source, first versions.Period) (versions.Period, error) {
 	at := versions.Moment{Revision: s.revision}
 	// Unchanged objects are read, too: only so can they be told from those that have vanished.
-	p, err := later.Read(ctx, versions.Query{Selection: s.query.Selection, Since: at, Until: s.query.Until, Withheld: true}, s.passLater)
+	q := s.query
+	q.Since = at
+	q.Changed = false
+	q.Withheld = true
+	p, err := later.Read(ctx, q, s.passLater)
 	if err != nil {
 		return p, err
 	}
 	s.named = p.Named
-	q := versions.Query{Selection: s.query.Selection, Until: at, Withheld: s.query.Withheld}
+	q = versions.Query{Selection: s.query.Selection, Until: at, Withheld: s.query.Withheld, Detail: s.query.Detail}
 	p.Since = 0
 	p.SinceMax = 0
 	if s.query.Since != (versions.Moment{}) {

@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/datadir"
 )
@@ -22,6 +23,8 @@ type Options struct {
 	Undo *Undo
 	// AsStored leaves the decryption to the command.
 	AsStored bool
+	// MasksSecrets says that the command never shows or writes the content of a Secret.
+	MasksSecrets bool
 }
 
 // Undo says what undelete and revert want.
@@ -42,6 +45,7 @@ type opener struct {
 	Options
 	keys    Keys     // they are read once, because a file may be a pipe
 	rescuer *rescuer // nil unless an undo reads a running member alone
+	status  *cli.Status
 }
 
 // Open returns the versions of objects in the source that the flags name.
@@ -51,7 +55,7 @@ func (o *Flags) Open(ctx context.Context, options Options) (Opened, error) {
 		return Opened{}, err
 	}
 	o.dropUnusedWALDir()
-	op := &opener{Flags: o, Options: options, keys: keys}
+	op := &opener{Flags: o, Options: options, keys: keys, status: o.env.NewStatus("reading objects", "versions")}
 	if options.Undo != nil && o.Snapshot == "" {
 		op.rescuer = &rescuer{flags: o}
 	}
@@ -63,7 +67,7 @@ func (o *opener) open(ctx context.Context) (Opened, error) {
 	if err != nil {
 		return Opened{}, err
 	}
-	opened.Source = o.withKeys(opened.Source)
+	opened.Source = &counted{o.withKeys(opened.Source), o.status}
 	opened.Name = cmp.Or(o.Snapshot, o.dataDir)
 	opened.Keys = o.keys
 	opened.opener = o
@@ -105,6 +109,8 @@ func (o *opener) connect(ctx context.Context) (*runningMember, error) {
 	}
 	member.CertificateUser = o.env.Connection.CommonName
 	member.Relays = o.env.Connection.Relays
+	// A version that is decrypted here could not be compared with the mask of one that was stored unencrypted.
+	member.Masks = o.MasksSecrets && o.keys.files == nil
 	return &runningMember{Member: member, opener: o}, nil
 }
 

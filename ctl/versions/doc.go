@@ -10,6 +10,10 @@
 // keys. Store opens a database file, and answers as the service does. ReadPage reads a state in the order of its keys,
 // a page at a time (page.go).
 //
+// The time of a read should depend on its answer, and not on the cluster. So one query can cover hundreds of resources,
+// or single keys (selection.go), and can ask for less than whole objects (Detail). A member masks Secrets before it
+// sends them, unless the command needs their content.
+//
 // Each member has a history of its own. If the asked one lacks a part of an answer, Member asks the others how far
 // their histories go back, and turns to the one that knows most, before it passes a version (others.go). Both sources
 // also find the prefixes below which kube-apiserver has stored objects (prefixes.go).

@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"keelson.io/keelson/etcdapi/objectspb"
@@ -32,6 +33,8 @@ type Member struct {
 	Relays interface {
 		Await(context.Context) (endpoints []string)
 	}
+	// Masks makes each query Masked, and masks the Secrets that Follow passes.
+	Masks bool
 
 	client   *clientv3.Client
 	endpoint string             // of the first member
@@ -85,6 +88,7 @@ func (m *Member) Renew(ctx context.Context, timeout time.Duration) error {
 	fresh.CertificateUser = m.CertificateUser
 	fresh.dialed = []*grpc.ClientConn{fresh.conn}
 	fresh.Relays = m.Relays
+	fresh.Masks = m.Masks
 	*m = *fresh
 	return nil
 }
@@ -96,8 +100,7 @@ func (m *Member) Read(ctx context.Context, q Query, fn func(Version) error) (p P
 	}
 	if m.newest == 0 {
 		// This read is linearizable, and needs no other permission than the next one.
-		key, _ := q.keys()
-		r, err := pb.NewKVClient(m.conn).Range(ctx, &pb.RangeRequest{Key: []byte(key), CountOnly: true})
+		r, err := pb.NewKVClient(m.conn).Range(ctx, &pb.RangeRequest{Key: q.firstKey(), CountOnly: true})
 		if err != nil {
 			return p, readError(&q, err)
 		}
@@ -120,6 +123,9 @@ func (m *Member) Read(ctx context.Context, q Query, fn func(Version) error) (p P
 			err = errTurned
 		}
 	}
+	if errors.Is(err, errOlder) && m.switchMember(ctx, &q, missingAll) {
+		err = errTurned
+	}
 	if errors.Is(err, errTurned) {
 		err = m.versions(ctx, &q, &p, pass, func() bool { return false })
 	}
@@ -134,24 +140,33 @@ func (m *Member) Read(ctx context.Context, q Query, fn func(Version) error) (p P
 
 // readError adds the key to an error of the member. A command may read keys that its user has not named.
 func readError(q *Query, err error) error {
-	key, _ := q.keys()
-	return fmt.Errorf("read %s: %w", key, rpctypes.Error(err))
+	if len(q.Group) > 1 && q.Keys == nil {
+		return fmt.Errorf("read %d resources under %s/: %w", len(q.Group), q.Prefix, rpctypes.Error(err))
+	}
+	return fmt.Errorf("read %s: %w", q.firstKey(), rpctypes.Error(err))
 }
 
 // errTurned says that another member is to be asked.
 var errTurned = errors.New("another member has a more complete history")
 
+// errOlder refuses a member that would ignore what a request leaves out.
+var errOlder = errors.New("the member runs an older version of keelson than this keelsonctl needs. " +
+	"Restart the member with the new version, or use the keelsonctl of the member's version")
+
 // request returns a query as the service has it.
 func (m *Member) request(q *Query) *objectspb.VersionsRequest {
-	key, end := q.keys()
-	return &objectspb.VersionsRequest{
-		Key: []byte(key), RangeEnd: []byte(end), Since: m.moment(q.Since), Until: m.moment(q.Until), Changed: q.Changed,
-		Withheld: q.Withheld, FromKey: []byte(q.from), Limit: int64(q.limit),
+	r := &objectspb.VersionsRequest{
+		Since: m.moment(q.Since), Until: m.moment(q.Until), Changed: q.Changed, Withheld: q.Withheld,
+		FromKey: []byte(q.from), Limit: int64(q.limit), Detail: q.Detail, MaskSecrets: q.Masked || m.Masks,
 	}
+	for _, one := range q.ranges() {
+		r.Ranges = append(r.Ranges, &objectspb.KeyRange{Key: one.Key, RangeEnd: one.End})
+	}
+	return r
 }
 
 // versions asks a member of keelson. Before the first version, it sets p, and ends with errTurned if turn says so.
-func (m *Member) versions(ctx context.Context, q *Query, p *Period, pass func(*past.Version) error, turn func() bool) error {
+func (m *Member) versions(ctx context.Context, q *Query, p *Period, pass passer, turn func() bool) error {
 	ctx, cancel := context.WithCancel(ctx) // ends the stream
 	defer cancel()
 	stream, err := objectspb.NewObjectsClient(m.conn).Versions(ctx, m.request(q))
@@ -161,13 +176,16 @@ func (m *Member) versions(ctx context.Context, q *Query, p *Period, pass func(*p
 			break
 		}
 		if r.Period != nil {
+			if r.Period.Ranges == 0 {
+				return errOlder
+			}
 			if *p = period(r.Period); turn() {
 				return errTurned
 			}
 			err = q.check(*p, m.newest)
 		}
 		for i := 0; err == nil && i < len(r.Versions); i++ {
-			err = pass(version(r.Versions[i]))
+			err = pass(version(r.Versions[i]), int(r.Versions[i].Size))
 		}
 	}
 	if errors.Is(err, io.EOF) {
@@ -195,7 +213,7 @@ func period(p *objectspb.Period) Period {
 		Oldest: p.Oldest, Named: p.GetNamed(), Shorter: p.Shorter, Restricted: p.Restricted,
 		OldestTime: timeOf(p.OldestTime), Time: timeOf(p.Time), next: string(p.NextKey),
 		Crowded: p.Crowded, others: p.OthersOldest, othersTime: timeOf(p.OthersOldestTime),
-		HasBackups: p.GetHasBackups(), NoBackups: !p.GetHasBackups(),
+		HasBackups: p.GetHasBackups(), NoBackups: !p.GetHasBackups(), MaskID: p.MaskId, apart: p.Apart,
 	}
 }
 
@@ -219,7 +237,7 @@ func version(v *objectspb.Version) *past.Version {
 const pageKeys = 500
 
 // list asks an etcd for the state at a revision.
-func (m *Member) list(ctx context.Context, q Query, pass func(*past.Version) error) (p Period, err error) {
+func (m *Member) list(ctx context.Context, q Query, pass passer) (p Period, err error) {
 	switch {
 	case !q.Since.Time.IsZero() || !q.Until.Time.IsZero():
 		return p, ErrNoTimes
@@ -227,38 +245,54 @@ func (m *Member) list(ctx context.Context, q Query, pass func(*past.Version) err
 		return p, ErrNoHistory
 	}
 	revision := min(q.Since.Revision, m.newest)
-	key, end := q.keys()
-	if end != "" {
+	p = Period{Since: revision, Until: revision, SinceMax: revision, UntilMax: revision}
+	if q.Changed { // nothing changes within one revision
+		return p, nil
+	}
+	for _, r := range q.ranges() {
+		if p.next, err = m.listRange(ctx, &q, r, revision, pass); err != nil {
+			return p, err
+		}
+	}
+	return p, nil
+}
+
+// listRange passes the keys of a range at a revision. If the query is for a page, it returns the first key of the next
+// page.
+func (m *Member) listRange(ctx context.Context, q *Query, r past.Range, revision int64, pass passer) (next string, _ error) {
+	key := string(r.Key)
+	if len(r.End) > 0 {
 		key = max(key, q.from)
 	}
 	for {
-		page, err := pb.NewKVClient(m.conn).Range(ctx, &pb.RangeRequest{
-			Key: []byte(key), RangeEnd: []byte(end), Revision: revision, Limit: pageKeys,
-		})
+		page, err := pb.NewKVClient(m.conn).Range(ctx, &pb.RangeRequest{Key: []byte(key), RangeEnd: r.End, Revision: revision, Limit: pageKeys})
 		if err != nil {
-			return p, err
+			return "", err
 		}
 		for _, kv := range page.Kvs {
 			row := sqldb.Row{Key: kv.Key, Revision: kv.ModRevision, CreateRevision: kv.CreateRevision, Version: kv.Version, Value: kv.Value}
-			if err := pass(&past.Version{Row: row}); err != nil {
-				return p, err
+			if err := pass(&past.Version{Row: row}, 0); err != nil {
+				return "", err
 			}
 			key = string(kv.Key) + "\x00"
 		}
-		if !page.More || q.limit > 0 {
-			p = Period{Since: revision, Until: revision, SinceMax: revision, UntilMax: revision}
-			if page.More {
-				p.next = key
-			}
-			return p, nil
+		switch {
+		case !page.More:
+			return "", nil
+		case q.limit > 0:
+			return key, nil
 		}
 	}
 }
 
 // Follow implements Source.
 func (m *Member) Follow(ctx context.Context, s Selection, after int64, fn func(Version) error) error {
-	key, end := s.keys()
-	watch := m.client.Watch(clientv3.WithRequireLeader(ctx), key, clientv3.WithRange(end), clientv3.WithRev(after+1), clientv3.WithPrevKV())
+	if m.Masks {
+		ctx = metadata.AppendToOutgoingContext(ctx, objectspb.MaskSecretsHeader, "true")
+	}
+	keys := past.QueryOf(s.ranges())
+	watch := m.client.Watch(clientv3.WithRequireLeader(ctx), string(keys.Key),
+		clientv3.WithRange(string(keys.End)), clientv3.WithRev(after+1), clientv3.WithPrevKV())
 	for r := range watch {
 		if err := r.Err(); err != nil {
 			return err

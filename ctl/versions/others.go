@@ -27,7 +27,8 @@ const missingAll = math.MaxInt64
 // missing says how much of the answer is missing in a period: 0 for nothing, 1 for the time of a write, and more the
 // later the history begins.
 func (q *Query) missing(p Period) int64 {
-	if q.Resource == nil { // a member that has more of a crowded resource may have less of all the others
+	// A member that has more of a crowded resource may have less of all the others.
+	if q.Resource == nil && q.Group == nil {
 		p = p.WithoutCrowded()
 	}
 	if q.Withheld {
@@ -90,6 +91,9 @@ func (m *Member) periodAt(ctx context.Context, conn *grpc.ClientConn, q *Query) 
 	if err != nil {
 		return Period{}, err
 	}
+	if r.Period.Ranges == 0 {
+		return Period{}, errOlder
+	}
 	return period(r.Period), nil
 }
 
@@ -105,7 +109,7 @@ func (m *Member) findOthers(ctx context.Context, q *Query) (others []*grpc.Clien
 		mu    sync.Mutex
 		group sync.WaitGroup
 	)
-	key, _ := q.keys()
+	key := q.firstKey()
 	seen := map[uint64]bool{m.first.MemberId: true}
 	members := 0
 	if m.Relays == nil {
@@ -119,7 +123,7 @@ func (m *Member) findOthers(ctx context.Context, q *Query) (others []*grpc.Clien
 		m.dialed = append(m.dialed, conn)
 		group.Go(func() {
 			// The read is linearizable: a member that answers has every revision that the first one has told.
-			r, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(key), CountOnly: true})
+			r, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: key, CountOnly: true})
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil && r.Header.ClusterId == m.first.ClusterId && !seen[r.Header.MemberId] {

@@ -23,7 +23,7 @@ type unpaged struct {
 func (u unpaged) Read(_ context.Context, q Query, fn func(Version) error) (p Period, _ error) {
 	pass := q.once(&p, fn)
 	for _, key := range u.keys {
-		if err := pass(&past.Version{Row: sqldb.Row{Key: []byte(key), Revision: 2}}); err != nil {
+		if err := pass(&past.Version{Row: sqldb.Row{Key: []byte(key), Revision: 2}}, 0); err != nil {
 			return p, err
 		}
 	}

@@ -4,16 +4,15 @@
 package versions
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"hash/maphash"
 	"math"
-	"strings"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
+	"keelson.io/keelson/etcdapi/objectspb"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/sqlstore/past"
 )
@@ -23,7 +22,8 @@ type Source interface {
 	// Read passes the versions that the selected objects had in a period to fn, each once, in no particular order.
 	// Errors: ErrNoTimes, ErrNoHistory, ErrDeleted, or one of the source.
 	Read(ctx context.Context, q Query, fn func(Version) error) (Period, error)
-	// Follow passes the writes after a revision to fn until ctx ends. Errors: ErrStopped, or one of the source.
+	// Follow passes the writes after a revision to fn until ctx ends. The selection is of one resource, or of all.
+	// Errors: ErrStopped, or one of the source.
 	Follow(ctx context.Context, s Selection, after int64, fn func(Version) error) error
 	// Close frees what the source holds.
 	Close() error
@@ -46,11 +46,26 @@ type Query struct {
 	Changed bool
 	// Withheld also asks for the versions whose content the members do not keep, which are those of Secrets.
 	Withheld bool
+	// Detail says how much of each object is needed, and Masked that the content of Secrets is not. Only a running
+	// keelson leaves anything out: the other sources have their values on this machine.
+	Detail Detail
+	Masked bool
 
 	// from and limit ask for a page. Only ReadPage sets them, because a source may still pass all versions.
 	from  string
 	limit int
 }
+
+// Detail is how much of an object is read. objects.proto says what each one has.
+type Detail = objectspb.Detail
+
+// The details.
+const (
+	Whole    = objectspb.Detail_DETAIL_WHOLE
+	Metadata = objectspb.Detail_DETAIL_METADATA
+	Links    = objectspb.Detail_DETAIL_LINKS
+	NoValue  = objectspb.Detail_DETAIL_NONE
+)
 
 // Moment is a revision, or else the newest revision that was written by a time.
 type Moment struct {
@@ -90,8 +105,11 @@ type Period struct {
 	GapAfter, GapUntil int64
 	// Time is the first time by which the revision of a single moment is known to be written, or zero.
 	Time time.Time
+	// MaskID is equal in two periods if the masks of their Secrets can be compared.
+	MaskID uint64
 
-	next string // the first key after a page
+	next  string  // the first key after a page
+	apart []int64 // the positions of the ranges that Apart returns
 	// others and othersTime are Oldest and OldestTime of the resources that are not crowded.
 	others     int64
 	othersTime time.Time
@@ -139,52 +157,15 @@ type Version struct {
 	// Withheld says that the object exists after the write, but that its content was not kept. Value is nil then.
 	Withheld bool
 	Value    []byte
+	// StoredSize is the size of the whole value if Value is reduced or masked, and otherwise 0.
+	StoredSize int
 }
 
-// Selection says which objects are asked for.
-type Selection struct {
-	// Prefix is kube-apiserver's --etcd-prefix, such as "/registry".
-	Prefix string
-	// Resource is the resource of the objects. Nil stands for all.
-	Resource *registry.Resource
-	// Namespace and Name are empty for all.
-	Namespace, Name string
-	// Range, if it is set, selects all keys from the first up to the second, in place of the other fields. A key that
-	// is no object's has an empty Version.Object.
-	Range [2]string
-}
+// IsPartial says that Value is reduced or masked. Such a value must never be written.
+func (v *Version) IsPartial() bool { return v.StoredSize != 0 }
 
-// keys returns the smallest range of keys that has all selected objects, as in etcd's requests.
-func (s *Selection) keys() (key, end string) {
-	if s.Range[0] != "" {
-		return s.Range[0], s.Range[1]
-	}
-	key = s.Prefix + "/"
-	if s.Resource != nil {
-		k := registry.Key{Prefix: s.Prefix, Group: s.Resource.Group, Resource: s.Resource.Plural, Namespace: s.Namespace, Name: s.Name}
-		if key = k.String(); s.Name != "" && (s.Namespace != "" || !s.Resource.Namespaced) {
-			return key, ""
-		}
-		key = strings.TrimSuffix(key, s.Name)
-	}
-	return key, clientv3.GetPrefixRangeEnd(key)
-}
-
-// object returns the object of a key in the range, and whether it is selected.
-func (s *Selection) object(key string) (registry.Key, bool) {
-	if s.Range[0] != "" {
-		k, _ := registry.Parse(key)
-		return k, true
-	}
-	const known = "/registry" // Parse may be wrong about where another prefix ends
-	k, ok := registry.Parse(known + strings.TrimPrefix(key, s.Prefix))
-	if !ok || k.Prefix != known || s.Resource != nil && (k.Resource != s.Resource.Plural || k.Group != s.Resource.Group) ||
-		s.Namespace != "" && k.Namespace != s.Namespace || s.Name != "" && k.Name != s.Name {
-		return k, false
-	}
-	k.Prefix = s.Prefix
-	return k, true
-}
+// Size returns the size of the whole value.
+func (v *Version) Size() int { return cmp.Or(v.StoredSize, len(v.Value)) }
 
 // version returns a version of a selected object. ok is false for the other keys in the range.
 func (s *Selection) version(v *past.Version) (_ Version, ok bool) {
@@ -203,11 +184,14 @@ func (s *Selection) version(v *past.Version) (_ Version, ok bool) {
 	return found, true
 }
 
+// passer gets a version as a source has it. storedSize is 0 if the value is whole.
+type passer func(v *past.Version, storedSize int) error
+
 // once returns a function that passes the versions that are asked for to fn, and none twice. It holds about 20 bytes of
 // memory for each. p must be filled in before the first call.
-func (q *Query) once(p *Period, fn func(Version) error) func(*past.Version) error {
+func (q *Query) once(p *Period, fn func(Version) error) passer {
 	seed, seen := maphash.MakeSeed(), map[uint64]bool{}
-	return func(v *past.Version) error {
+	return func(v *past.Version, storedSize int) error {
 		found, ok := q.version(v)
 		id := maphash.Comparable(seed, struct {
 			key      string
@@ -218,6 +202,7 @@ func (q *Query) once(p *Period, fn func(Version) error) func(*past.Version) erro
 		}
 		seen[id] = true
 		found.Earlier = v.Revision <= p.Since
+		found.StoredSize = storedSize
 		return fn(found)
 	}
 }

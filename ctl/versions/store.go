@@ -33,8 +33,8 @@ func OpenStore(ctx context.Context, db sqldb.Options, close func() error) (*Stor
 
 // Read implements Source.
 func (s *Store) Read(ctx context.Context, q Query, fn func(Version) error) (Period, error) {
-	key, end := q.keys()
-	p, err := s.period(ctx, &q, []byte(key), []byte(end))
+	ranges := q.ranges()
+	p, err := s.period(ctx, &q, ranges)
 	if err == nil {
 		err = q.check(p, s.store.Revision())
 	}
@@ -44,17 +44,21 @@ func (s *Store) Read(ctx context.Context, q Query, fn func(Version) error) (Peri
 	if err != nil {
 		return p, err
 	}
-	query := past.Query{
-		Key: []byte(key), End: []byte(end), From: []byte(q.from), Since: p.Since, Until: p.Until, Changed: q.Changed,
-		Withheld: q.Withheld, Oldest: p.Oldest,
-	}
+	query := past.QueryOf(ranges)
+	query.From = []byte(q.from)
+	query.Since = p.Since
+	query.Until = p.Until
+	query.Oldest = p.Oldest
+	query.Changed = q.Changed
+	query.Withheld = q.Withheld
+	query.NoValues = q.Detail == NoValue
 	next, err := s.store.CutPage(ctx, &query, q.limit, nil)
 	if err != nil {
 		return p, err
 	}
 	p.next = string(next)
 	pass := q.once(&p, fn)
-	return p, s.store.Versions(ctx, query, nil, func(v past.Version) error { return pass(&v) })
+	return p, s.store.Versions(ctx, query, nil, func(v past.Version) error { return pass(&v, 0) })
 }
 
 // quiet is longer than any time without a write in a cluster of Kubernetes, which renews its Leases every few seconds.
@@ -100,17 +104,25 @@ func (s *Store) ended(ctx context.Context, q *Query, p Period) (last time.Time, 
 // usual stands for the retention of the member, which is not in its files.
 var usual, _ = past.ParseRetention(past.DefaultRetention)
 
-func (s *Store) period(ctx context.Context, q *Query, key, end []byte) (p Period, err error) {
+func (s *Store) period(ctx context.Context, q *Query, ranges []past.Range) (p Period, err error) {
+	keys := past.QueryOf(ranges)
 	revisions := func(m Moment, otherwise int64) (low, high int64, err error) {
 		switch {
 		case m == Newest:
 			m.Revision = s.store.Revision()
 		case !m.Time.IsZero():
-			return s.store.RevisionsAt(ctx, key, end, m.Time.UnixMilli(), nil)
+			return s.store.RevisionsAt(ctx, keys, m.Time.UnixMilli(), nil)
 		case m.Revision == 0:
 			m.Revision = otherwise
 		}
 		return m.Revision, m.Revision, nil
+	}
+	key, err := s.store.Latest(ctx, &keys)
+	if err != nil {
+		return p, err
+	}
+	if p.apart, err = s.store.Apart(ctx, ranges); err != nil {
+		return p, err
 	}
 	var at int64
 	if p.Crowded, p.others, at, err = s.store.Crowded(ctx, key); err != nil {

@@ -24,6 +24,63 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// How much of each object is sent. What is left is still a valid value. The member can't reduce an encrypted value, and
+// sends it whole unless the detail is DETAIL_NONE.
+type Detail int32
+
+const (
+	Detail_DETAIL_WHOLE Detail = 0
+	// The type, and the metadata without annotations. A CRD also keeps its names, its versions and its status.
+	Detail_DETAIL_METADATA Detail = 1
+	// The type, the UID, the owner references and the deletionTimestamp.
+	Detail_DETAIL_LINKS Detail = 2
+	// No value. Only deletions are sure to have their times.
+	Detail_DETAIL_NONE Detail = 3
+)
+
+// Enum value maps for Detail.
+var (
+	Detail_name = map[int32]string{
+		0: "DETAIL_WHOLE",
+		1: "DETAIL_METADATA",
+		2: "DETAIL_LINKS",
+		3: "DETAIL_NONE",
+	}
+	Detail_value = map[string]int32{
+		"DETAIL_WHOLE":    0,
+		"DETAIL_METADATA": 1,
+		"DETAIL_LINKS":    2,
+		"DETAIL_NONE":     3,
+	}
+)
+
+func (x Detail) Enum() *Detail {
+	p := new(Detail)
+	*p = x
+	return p
+}
+
+func (x Detail) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Detail) Descriptor() protoreflect.EnumDescriptor {
+	return file_etcdapi_objectspb_objects_proto_enumTypes[0].Descriptor()
+}
+
+func (Detail) Type() protoreflect.EnumType {
+	return &file_etcdapi_objectspb_objects_proto_enumTypes[0]
+}
+
+func (x Detail) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Detail.Descriptor instead.
+func (Detail) EnumDescriptor() ([]byte, []int) {
+	return file_etcdapi_objectspb_objects_proto_rawDescGZIP(), []int{0}
+}
+
 type UsageRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The range, as in etcd's RangeRequest.
@@ -238,7 +295,7 @@ func (x *Usage) GetWatchers() int64 {
 
 type VersionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The range, as in etcd's RangeRequest.
+	// The range, as in etcd's RangeRequest. It is ignored if there are ranges.
 	Key      []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	RangeEnd []byte `protobuf:"bytes,2,opt,name=range_end,json=rangeEnd,proto3" json:"range_end,omitempty"`
 	// The period. It begins with the first revision unless since is given, and ends with the newest one unless until is.
@@ -251,8 +308,17 @@ type VersionsRequest struct {
 	Withheld bool `protobuf:"varint,6,opt,name=withheld,proto3" json:"withheld,omitempty"`
 	// Ask for a page: only the keys from from_key on, and at most limit of them. A page of large values has fewer keys.
 	// The Period is still that of the whole range.
-	FromKey       []byte `protobuf:"bytes,7,opt,name=from_key,json=fromKey,proto3" json:"from_key,omitempty"`
-	Limit         int64  `protobuf:"varint,8,opt,name=limit,proto3" json:"limit,omitempty"`
+	FromKey []byte `protobuf:"bytes,7,opt,name=from_key,json=fromKey,proto3" json:"from_key,omitempty"`
+	Limit   int64  `protobuf:"varint,8,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Ranges in the order of their keys, which do not overlap. The user needs the permission to read each one, and the
+	// Period is that of the range whose history begins last. A page can only be of a single range.
+	//
+	// A member before 0.7.0 ignores this field and the next two. Leave key empty, so that such a member sends no version.
+	Ranges []*KeyRange `protobuf:"bytes,9,rep,name=ranges,proto3" json:"ranges,omitempty"`
+	Detail Detail      `protobuf:"varint,10,opt,name=detail,proto3,enum=keelson.objects.v1.Detail" json:"detail,omitempty"`
+	// Replace the data and the annotations of Secrets by digests, which only tell whether a value has changed. A Watch
+	// does the same if its stream has the header "keelson-mask-secrets". An encrypted value is sent as it is.
+	MaskSecrets   bool `protobuf:"varint,11,opt,name=mask_secrets,json=maskSecrets,proto3" json:"mask_secrets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -343,6 +409,80 @@ func (x *VersionsRequest) GetLimit() int64 {
 	return 0
 }
 
+func (x *VersionsRequest) GetRanges() []*KeyRange {
+	if x != nil {
+		return x.Ranges
+	}
+	return nil
+}
+
+func (x *VersionsRequest) GetDetail() Detail {
+	if x != nil {
+		return x.Detail
+	}
+	return Detail_DETAIL_WHOLE
+}
+
+func (x *VersionsRequest) GetMaskSecrets() bool {
+	if x != nil {
+		return x.MaskSecrets
+	}
+	return false
+}
+
+type KeyRange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in etcd's RangeRequest. Among several ranges, each one needs an end, or is a single key.
+	Key           []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	RangeEnd      []byte `protobuf:"bytes,2,opt,name=range_end,json=rangeEnd,proto3" json:"range_end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyRange) Reset() {
+	*x = KeyRange{}
+	mi := &file_etcdapi_objectspb_objects_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyRange) ProtoMessage() {}
+
+func (x *KeyRange) ProtoReflect() protoreflect.Message {
+	mi := &file_etcdapi_objectspb_objects_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyRange.ProtoReflect.Descriptor instead.
+func (*KeyRange) Descriptor() ([]byte, []int) {
+	return file_etcdapi_objectspb_objects_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *KeyRange) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *KeyRange) GetRangeEnd() []byte {
+	if x != nil {
+		return x.RangeEnd
+	}
+	return nil
+}
+
 type Moment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to At:
@@ -356,7 +496,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_etcdapi_objectspb_objects_proto_msgTypes[4]
+	mi := &file_etcdapi_objectspb_objects_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -368,7 +508,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_etcdapi_objectspb_objects_proto_msgTypes[4]
+	mi := &file_etcdapi_objectspb_objects_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -381,7 +521,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_etcdapi_objectspb_objects_proto_rawDescGZIP(), []int{4}
+	return file_etcdapi_objectspb_objects_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Moment) GetAt() isMoment_At {
@@ -437,7 +577,7 @@ type VersionsResponse struct {
 
 func (x *VersionsResponse) Reset() {
 	*x = VersionsResponse{}
-	mi := &file_etcdapi_objectspb_objects_proto_msgTypes[5]
+	mi := &file_etcdapi_objectspb_objects_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -449,7 +589,7 @@ func (x *VersionsResponse) String() string {
 func (*VersionsResponse) ProtoMessage() {}
 
 func (x *VersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_etcdapi_objectspb_objects_proto_msgTypes[5]
+	mi := &file_etcdapi_objectspb_objects_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -462,7 +602,7 @@ func (x *VersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsResponse.ProtoReflect.Descriptor instead.
 func (*VersionsResponse) Descriptor() ([]byte, []int) {
-	return file_etcdapi_objectspb_objects_proto_rawDescGZIP(), []int{5}
+	return file_etcdapi_objectspb_objects_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *VersionsResponse) GetPeriod() *Period {
@@ -512,13 +652,19 @@ type Period struct {
 	// with several resources hold for those resources, too.
 	OthersOldest     int64 `protobuf:"varint,14,opt,name=others_oldest,json=othersOldest,proto3" json:"others_oldest,omitempty"`
 	OthersOldestTime int64 `protobuf:"varint,15,opt,name=others_oldest_time,json=othersOldestTime,proto3" json:"others_oldest_time,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// How many ranges the member has found in the request.
+	Ranges int64 `protobuf:"varint,16,opt,name=ranges,proto3" json:"ranges,omitempty"`
+	// The positions of those among the request's ranges whose histories may begin later than those of most resources.
+	Apart []int64 `protobuf:"varint,17,rep,packed,name=apart,proto3" json:"apart,omitempty"`
+	// The digests of Secrets in two answers can only be compared if this number is equal. It changes at each start.
+	MaskId        uint64 `protobuf:"fixed64,18,opt,name=mask_id,json=maskId,proto3" json:"mask_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Period) Reset() {
 	*x = Period{}
-	mi := &file_etcdapi_objectspb_objects_proto_msgTypes[6]
+	mi := &file_etcdapi_objectspb_objects_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -530,7 +676,7 @@ func (x *Period) String() string {
 func (*Period) ProtoMessage() {}
 
 func (x *Period) ProtoReflect() protoreflect.Message {
-	mi := &file_etcdapi_objectspb_objects_proto_msgTypes[6]
+	mi := &file_etcdapi_objectspb_objects_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -543,7 +689,7 @@ func (x *Period) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Period.ProtoReflect.Descriptor instead.
 func (*Period) Descriptor() ([]byte, []int) {
-	return file_etcdapi_objectspb_objects_proto_rawDescGZIP(), []int{6}
+	return file_etcdapi_objectspb_objects_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Period) GetSince() int64 {
@@ -651,6 +797,27 @@ func (x *Period) GetOthersOldestTime() int64 {
 	return 0
 }
 
+func (x *Period) GetRanges() int64 {
+	if x != nil {
+		return x.Ranges
+	}
+	return 0
+}
+
+func (x *Period) GetApart() []int64 {
+	if x != nil {
+		return x.Apart
+	}
+	return nil
+}
+
+func (x *Period) GetMaskId() uint64 {
+	if x != nil {
+		return x.MaskId
+	}
+	return 0
+}
+
 type Version struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -669,14 +836,16 @@ type Version struct {
 	// An etcd has proposed the write, and the time is that at which this member applied it.
 	Approximate bool `protobuf:"varint,10,opt,name=approximate,proto3" json:"approximate,omitempty"`
 	// The content of the version is not kept. There is no value and no lease, although the key was not deleted.
-	Withheld      bool `protobuf:"varint,11,opt,name=withheld,proto3" json:"withheld,omitempty"`
+	Withheld bool `protobuf:"varint,11,opt,name=withheld,proto3" json:"withheld,omitempty"`
+	// The size of the stored value, if value was reduced or masked.
+	Size          int64 `protobuf:"varint,12,opt,name=size,proto3" json:"size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Version) Reset() {
 	*x = Version{}
-	mi := &file_etcdapi_objectspb_objects_proto_msgTypes[7]
+	mi := &file_etcdapi_objectspb_objects_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -688,7 +857,7 @@ func (x *Version) String() string {
 func (*Version) ProtoMessage() {}
 
 func (x *Version) ProtoReflect() protoreflect.Message {
-	mi := &file_etcdapi_objectspb_objects_proto_msgTypes[7]
+	mi := &file_etcdapi_objectspb_objects_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -701,7 +870,7 @@ func (x *Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Version.ProtoReflect.Descriptor instead.
 func (*Version) Descriptor() ([]byte, []int) {
-	return file_etcdapi_objectspb_objects_proto_rawDescGZIP(), []int{7}
+	return file_etcdapi_objectspb_objects_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Version) GetKey() []byte {
@@ -781,6 +950,13 @@ func (x *Version) GetWithheld() bool {
 	return false
 }
 
+func (x *Version) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
 var File_etcdapi_objectspb_objects_proto protoreflect.FileDescriptor
 
 const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
@@ -800,7 +976,7 @@ const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
 	"\aobjects\x18\x04 \x01(\x03R\aobjects\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12#\n" +
 	"\rhistory_bytes\x18\x06 \x01(\x03R\fhistoryBytes\x12\x1a\n" +
-	"\bwatchers\x18\a \x01(\x03R\bwatchers\"\x8b\x02\n" +
+	"\bwatchers\x18\a \x01(\x03R\bwatchers\"\x98\x03\n" +
 	"\x0fVersionsRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
 	"\trange_end\x18\x02 \x01(\fR\brangeEnd\x120\n" +
@@ -809,14 +985,21 @@ const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
 	"\achanged\x18\x05 \x01(\bR\achanged\x12\x1a\n" +
 	"\bwithheld\x18\x06 \x01(\bR\bwithheld\x12\x19\n" +
 	"\bfrom_key\x18\a \x01(\fR\afromKey\x12\x14\n" +
-	"\x05limit\x18\b \x01(\x03R\x05limit\"B\n" +
+	"\x05limit\x18\b \x01(\x03R\x05limit\x124\n" +
+	"\x06ranges\x18\t \x03(\v2\x1c.keelson.objects.v1.KeyRangeR\x06ranges\x122\n" +
+	"\x06detail\x18\n" +
+	" \x01(\x0e2\x1a.keelson.objects.v1.DetailR\x06detail\x12!\n" +
+	"\fmask_secrets\x18\v \x01(\bR\vmaskSecrets\"9\n" +
+	"\bKeyRange\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
+	"\trange_end\x18\x02 \x01(\fR\brangeEnd\"B\n" +
 	"\x06Moment\x12\x1c\n" +
 	"\brevision\x18\x01 \x01(\x03H\x00R\brevision\x12\x14\n" +
 	"\x04time\x18\x02 \x01(\x03H\x00R\x04timeB\x04\n" +
 	"\x02at\"\x7f\n" +
 	"\x10VersionsResponse\x122\n" +
 	"\x06period\x18\x01 \x01(\v2\x1a.keelson.objects.v1.PeriodR\x06period\x127\n" +
-	"\bversions\x18\x02 \x03(\v2\x1b.keelson.objects.v1.VersionR\bversions\"\xd8\x03\n" +
+	"\bversions\x18\x02 \x03(\v2\x1b.keelson.objects.v1.VersionR\bversions\"\x9f\x04\n" +
 	"\x06Period\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x16\n" +
@@ -837,9 +1020,12 @@ const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
 	"hasBackups\x88\x01\x01\x12\x18\n" +
 	"\acrowded\x18\r \x01(\tR\acrowded\x12#\n" +
 	"\rothers_oldest\x18\x0e \x01(\x03R\fothersOldest\x12,\n" +
-	"\x12others_oldest_time\x18\x0f \x01(\x03R\x10othersOldestTimeB\b\n" +
+	"\x12others_oldest_time\x18\x0f \x01(\x03R\x10othersOldestTime\x12\x16\n" +
+	"\x06ranges\x18\x10 \x01(\x03R\x06ranges\x12\x14\n" +
+	"\x05apart\x18\x11 \x03(\x03R\x05apart\x12\x17\n" +
+	"\amask_id\x18\x12 \x01(\x06R\x06maskIdB\b\n" +
 	"\x06_namedB\x0e\n" +
-	"\f_has_backups\"\xb7\x02\n" +
+	"\f_has_backups\"\xcb\x02\n" +
 	"\aVersion\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12#\n" +
@@ -852,7 +1038,13 @@ const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
 	"\x04time\x18\t \x01(\x03R\x04time\x12 \n" +
 	"\vapproximate\x18\n" +
 	" \x01(\bR\vapproximate\x12\x1a\n" +
-	"\bwithheld\x18\v \x01(\bR\bwithheld2\xb0\x01\n" +
+	"\bwithheld\x18\v \x01(\bR\bwithheld\x12\x12\n" +
+	"\x04size\x18\f \x01(\x03R\x04size*R\n" +
+	"\x06Detail\x12\x10\n" +
+	"\fDETAIL_WHOLE\x10\x00\x12\x13\n" +
+	"\x0fDETAIL_METADATA\x10\x01\x12\x10\n" +
+	"\fDETAIL_LINKS\x10\x02\x12\x0f\n" +
+	"\vDETAIL_NONE\x10\x032\xb0\x01\n" +
 	"\aObjects\x12L\n" +
 	"\x05Usage\x12 .keelson.objects.v1.UsageRequest\x1a!.keelson.objects.v1.UsageResponse\x12W\n" +
 	"\bVersions\x12#.keelson.objects.v1.VersionsRequest\x1a$.keelson.objects.v1.VersionsResponse0\x01B&Z$keelson.io/keelson/etcdapi/objectspbb\x06proto3"
@@ -869,32 +1061,37 @@ func file_etcdapi_objectspb_objects_proto_rawDescGZIP() []byte {
 	return file_etcdapi_objectspb_objects_proto_rawDescData
 }
 
-var file_etcdapi_objectspb_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_etcdapi_objectspb_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_etcdapi_objectspb_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_etcdapi_objectspb_objects_proto_goTypes = []any{
-	(*UsageRequest)(nil),     // 0: keelson.objects.v1.UsageRequest
-	(*UsageResponse)(nil),    // 1: keelson.objects.v1.UsageResponse
-	(*Usage)(nil),            // 2: keelson.objects.v1.Usage
-	(*VersionsRequest)(nil),  // 3: keelson.objects.v1.VersionsRequest
-	(*Moment)(nil),           // 4: keelson.objects.v1.Moment
-	(*VersionsResponse)(nil), // 5: keelson.objects.v1.VersionsResponse
-	(*Period)(nil),           // 6: keelson.objects.v1.Period
-	(*Version)(nil),          // 7: keelson.objects.v1.Version
+	(Detail)(0),              // 0: keelson.objects.v1.Detail
+	(*UsageRequest)(nil),     // 1: keelson.objects.v1.UsageRequest
+	(*UsageResponse)(nil),    // 2: keelson.objects.v1.UsageResponse
+	(*Usage)(nil),            // 3: keelson.objects.v1.Usage
+	(*VersionsRequest)(nil),  // 4: keelson.objects.v1.VersionsRequest
+	(*KeyRange)(nil),         // 5: keelson.objects.v1.KeyRange
+	(*Moment)(nil),           // 6: keelson.objects.v1.Moment
+	(*VersionsResponse)(nil), // 7: keelson.objects.v1.VersionsResponse
+	(*Period)(nil),           // 8: keelson.objects.v1.Period
+	(*Version)(nil),          // 9: keelson.objects.v1.Version
 }
 var file_etcdapi_objectspb_objects_proto_depIdxs = []int32{
-	2, // 0: keelson.objects.v1.UsageResponse.usages:type_name -> keelson.objects.v1.Usage
-	4, // 1: keelson.objects.v1.VersionsRequest.since:type_name -> keelson.objects.v1.Moment
-	4, // 2: keelson.objects.v1.VersionsRequest.until:type_name -> keelson.objects.v1.Moment
-	6, // 3: keelson.objects.v1.VersionsResponse.period:type_name -> keelson.objects.v1.Period
-	7, // 4: keelson.objects.v1.VersionsResponse.versions:type_name -> keelson.objects.v1.Version
-	0, // 5: keelson.objects.v1.Objects.Usage:input_type -> keelson.objects.v1.UsageRequest
-	3, // 6: keelson.objects.v1.Objects.Versions:input_type -> keelson.objects.v1.VersionsRequest
-	1, // 7: keelson.objects.v1.Objects.Usage:output_type -> keelson.objects.v1.UsageResponse
-	5, // 8: keelson.objects.v1.Objects.Versions:output_type -> keelson.objects.v1.VersionsResponse
-	7, // [7:9] is the sub-list for method output_type
-	5, // [5:7] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	3, // 0: keelson.objects.v1.UsageResponse.usages:type_name -> keelson.objects.v1.Usage
+	6, // 1: keelson.objects.v1.VersionsRequest.since:type_name -> keelson.objects.v1.Moment
+	6, // 2: keelson.objects.v1.VersionsRequest.until:type_name -> keelson.objects.v1.Moment
+	5, // 3: keelson.objects.v1.VersionsRequest.ranges:type_name -> keelson.objects.v1.KeyRange
+	0, // 4: keelson.objects.v1.VersionsRequest.detail:type_name -> keelson.objects.v1.Detail
+	8, // 5: keelson.objects.v1.VersionsResponse.period:type_name -> keelson.objects.v1.Period
+	9, // 6: keelson.objects.v1.VersionsResponse.versions:type_name -> keelson.objects.v1.Version
+	1, // 7: keelson.objects.v1.Objects.Usage:input_type -> keelson.objects.v1.UsageRequest
+	4, // 8: keelson.objects.v1.Objects.Versions:input_type -> keelson.objects.v1.VersionsRequest
+	2, // 9: keelson.objects.v1.Objects.Usage:output_type -> keelson.objects.v1.UsageResponse
+	7, // 10: keelson.objects.v1.Objects.Versions:output_type -> keelson.objects.v1.VersionsResponse
+	9, // [9:11] is the sub-list for method output_type
+	7, // [7:9] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_etcdapi_objectspb_objects_proto_init() }
@@ -902,23 +1099,24 @@ func file_etcdapi_objectspb_objects_proto_init() {
 	if File_etcdapi_objectspb_objects_proto != nil {
 		return
 	}
-	file_etcdapi_objectspb_objects_proto_msgTypes[4].OneofWrappers = []any{
+	file_etcdapi_objectspb_objects_proto_msgTypes[5].OneofWrappers = []any{
 		(*Moment_Revision)(nil),
 		(*Moment_Time)(nil),
 	}
-	file_etcdapi_objectspb_objects_proto_msgTypes[6].OneofWrappers = []any{}
+	file_etcdapi_objectspb_objects_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_etcdapi_objectspb_objects_proto_rawDesc), len(file_etcdapi_objectspb_objects_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   8,
+			NumEnums:      1,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_etcdapi_objectspb_objects_proto_goTypes,
 		DependencyIndexes: file_etcdapi_objectspb_objects_proto_depIdxs,
+		EnumInfos:         file_etcdapi_objectspb_objects_proto_enumTypes,
 		MessageInfos:      file_etcdapi_objectspb_objects_proto_msgTypes,
 	}.Build()
 	File_etcdapi_objectspb_objects_proto = out.File

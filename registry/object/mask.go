@@ -20,7 +20,8 @@ const (
 	entryValue       = 2
 )
 
-// Digest returns what stands for the value of a Secret's entry. The result must be valid base64, as the data in JSON is.
+// Digest returns what stands for the value of a Secret's entry. The result must be valid base64, as the data in JSON
+// is.
 type Digest func(name string, value []byte) string
 
 // MaskSecret replaces the values of a Secret's data and annotations by their digests. An object of another kind keeps

@@ -22,8 +22,8 @@ const (
 	metaOwners      = 13
 )
 
-// OnlyMetadata reduces a value to the object's type and metadata. The annotations are left out, because they often have a
-// copy of the whole object. A CRD keeps what says which resource it defines, but no schema. Errors: ErrEncrypted,
+// OnlyMetadata reduces a value to the object's type and metadata. The annotations are left out, because they often have
+// a copy of the whole object. A CRD keeps what says which resource it defines, but no schema. Errors: ErrEncrypted,
 // ErrNoObject.
 func OnlyMetadata(value []byte) ([]byte, error) {
 	return reduce(value, reduction{

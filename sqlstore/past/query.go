@@ -31,6 +31,11 @@ type Query struct {
 	Oldest int64
 	// Withheld also selects the versions of Secrets whose content is not kept.
 	Withheld bool
+	// NoValues says that the caller needs no value, and the time only of deletions.
+	NoValues bool
+
+	// ranges, unless it is nil, has the parts of the range that are selected. QueryOf sets it.
+	ranges []Range
 }
 
 // ErrDeleted says that versions were deleted while they were read.
@@ -63,6 +68,8 @@ func (q *Query) Start() []byte {
 // covers says whether a key is in the range.
 func (q *Query) covers(key []byte) bool {
 	switch {
+	case q.ranges != nil:
+		return q.touches(key, key)
 	case len(q.End) == 0:
 		return bytes.Equal(key, q.Key)
 	case bytes.Equal(q.End, []byte{0}):
@@ -92,14 +99,25 @@ func (s *Store) Versions(ctx context.Context, q Query, admit func(bytes int64) e
 	if !q.Withheld {
 		return s.kept(ctx, &q, byAge, admit, fn)
 	}
-	named, err := s.Named(ctx, q.Key)
+	key, err := s.Latest(ctx, &q)
+	if err != nil {
+		return err
+	}
+	named, err := s.Named(ctx, key)
 	if err != nil {
 		return err
 	}
 	if err := s.kept(ctx, &q, byAge, admit, fn); err != nil {
 		return err
 	}
-	return s.withheld(ctx, &q, named, admit, fn)
+	if err := s.withheld(ctx, &q, admit, fn); err != nil {
+		return err
+	}
+	now, err := s.Named(ctx, key)
+	if err == nil && now > max(q.Since, named) {
+		return ErrDeleted
+	}
+	return err
 }
 
 // The orders in which blocks are read.
@@ -125,7 +143,11 @@ func (s *Store) kept(ctx context.Context, q *Query, order string, admit func(byt
 		return err
 	}
 	// What the store no longer had may not be here, either.
-	if oldest, err := s.OldestOfRange(ctx, q.Key); err != nil {
+	key, err := s.Latest(ctx, q)
+	if err != nil {
+		return err
+	}
+	if oldest, err := s.OldestOfRange(ctx, key); err != nil {
 		return err
 	} else if oldest > max(q.Since, q.Oldest) {
 		return ErrDeleted
@@ -232,23 +254,26 @@ func (q *Query) blocks(ctx context.Context, db *sql.DB, order string) (blocks []
 		hashes = "hashes"
 	}
 	// A run has versions that were replaced up to its revision.
-	found := "SELECT block.id, block.run, block.first_key, " + hashes + " AS hashes FROM run CROSS JOIN block ON block.run = run.id " +
-		"WHERE run.revision > ?1 AND block.oldest <= ?2"
+	found := "SELECT block.id, block.run, block.first_key, block.last_key, " + hashes + " AS hashes " +
+		"FROM run CROSS JOIN block ON block.run = run.id WHERE run.revision > ?1 AND block.oldest <= ?2"
 	const next = "(SELECT id FROM block WHERE block.run = run.id AND last_key >= ?4 ORDER BY last_key, first_key LIMIT 1)"
 	query, args := found+" AND last_key >= ?3", []any{q.Since, q.Until, q.Start()}
 	if end := q.end(); end != nil {
 		query += " AND last_key < ?4 UNION ALL " + found + " AND block.id = " + next + " AND first_key < ?4"
 		args = append(args, end)
 	}
-	rows, err := db.QueryContext(ctx, "SELECT id, first_key, hashes FROM ("+query+") ORDER BY "+order, args...)
+	rows, err := db.QueryContext(ctx, "SELECT id, first_key, last_key, hashes FROM ("+query+") ORDER BY "+order, args...)
 	if err != nil {
 		return nil, err
 	}
 	for rows.Next() {
 		var b candidate
-		var first, hashes sql.RawBytes
-		if err := rows.Scan(&b.id, &first, &hashes); err != nil {
+		var first, last, hashes sql.RawBytes
+		if err := rows.Scan(&b.id, &first, &last, &hashes); err != nil {
 			return nil, errors.Join(err, rows.Close())
+		}
+		if !q.touches(first, last) {
+			continue
 		}
 		if order == byKey {
 			b.first = bytes.Clone(first)
@@ -263,20 +288,32 @@ func (q *Query) blocks(ctx context.Context, db *sql.DB, order string) (blocks []
 // Oldest returns the revision from which on no version of a resource is missing, of those that compactions have
 // removed.
 func (s *Store) Oldest(ctx context.Context, resource string) (int64, error) {
+	rows, err := s.completeRows(ctx)
+	return s.oldest(rows, resource), err
+}
+
+// oldest is Oldest for the result of completeRows.
+func (s *Store) oldest(rows map[string]int64, resource string) int64 {
 	if s.opts.Retention.Of(resource) == 0 {
-		return s.lastCompaction(), nil
+		return s.lastCompaction()
 	}
-	return s.completeFrom(ctx, func(r string) bool { return r == resource })
+	return max(rows[""], rows[resource])
 }
 
 // OldestOfRange is Oldest for the range that begins with a key. In a range of several resources, those do not count
 // whose versions are kept for a shorter time than most. Secrets never do, because an earlier Retention may have left
 // them out: Named counts their stubs.
 func (s *Store) OldestOfRange(ctx context.Context, key []byte) (int64, error) {
+	rows, err := s.completeRows(ctx)
+	return s.oldestOfRange(rows, key), err
+}
+
+// oldestOfRange is OldestOfRange for the result of completeRows.
+func (s *Store) oldestOfRange(rows map[string]int64, key []byte) int64 {
 	if !hasSeveral(key) {
-		return s.Oldest(ctx, ResourceOfRange(key))
+		return s.oldest(rows, ResourceOfRange(key))
 	}
-	return s.completeFrom(ctx, s.countsAmongSeveral)
+	return latest(rows, s.countsAmongSeveral)
 }
 
 // countsAmongSeveral says whether a row of the table complete counts in a range of several resources.
@@ -297,22 +334,24 @@ func (s *Store) Crowded(ctx context.Context, key []byte) (resource string, other
 	if err != nil {
 		return "", 0, err
 	}
-	isCrowded := func(r string) bool {
-		marker, isMarked := rows[r+crowdedSuffix]
-		return isMarked && marker >= rows[r] && s.opts.Retention.Of(r) > 0 // otherwise its age has taken later versions
-	}
-	others = latest(rows, func(r string) bool { return s.countsAmongSeveral(r) && !isCrowded(r) })
+	others = latest(rows, func(r string) bool { return s.countsAmongSeveral(r) && !s.isCrowded(rows, r) })
 	isInRange := s.countsAmongSeveral
 	if only := ResourceOfRange(key); !hasSeveral(key) {
 		isInRange = func(r string) bool { return r == only }
 	}
 	oldest := others
 	for _, r := range slices.Sorted(maps.Keys(rows)) {
-		if rows[r] > oldest && isInRange(r) && isCrowded(r) {
+		if rows[r] > oldest && isInRange(r) && s.isCrowded(rows, r) {
 			resource, oldest = r, rows[r]
 		}
 	}
 	return resource, others, nil
+}
+
+// isCrowded says whether a resource has lost its last versions for lack of space, and not because of their age.
+func (s *Store) isCrowded(rows map[string]int64, resource string) bool {
+	marker, isMarked := rows[resource+crowdedSuffix]
+	return isMarked && marker >= rows[resource] && s.opts.Retention.Of(resource) > 0
 }
 
 var usual, _ = ParseRetention(DefaultRetention)

@@ -105,9 +105,9 @@ func (s *Store) Named(ctx context.Context, key []byte) (int64, error) {
 	return min(content, named), err
 }
 
-// withheld passes the selected stubs to fn, of the compactions whose Secrets may be missing in the blocks. named is
-// what Named returned before the blocks were read. Errors: as Versions.
-func (s *Store) withheld(ctx context.Context, q *Query, named int64, admit func(bytes int64) error, fn func(v Version) error) error {
+// withheld passes the selected stubs to fn, of the compactions whose Secrets may be missing in the blocks.
+// Errors: as Versions.
+func (s *Store) withheld(ctx context.Context, q *Query, admit func(bytes int64) error, fn func(v Version) error) error {
 	content, err := s.Oldest(ctx, secrets)
 	if err != nil {
 		return err
@@ -131,7 +131,7 @@ func (s *Store) withheld(ctx context.Context, q *Query, named int64, admit func(
 		for _, v := range page {
 			after.Key = bytes.Clone(v.Key)
 			after.Revision = v.Revision
-			if !q.Selects(&v) {
+			if !q.covers(v.Key) || !q.Selects(&v) {
 				continue
 			}
 			if err := fn(v); err != nil {
@@ -139,11 +139,7 @@ func (s *Store) withheld(ctx context.Context, q *Query, named int64, admit func(
 			}
 		}
 	}
-	now, err := s.Named(ctx, q.Key)
-	if err == nil && now > max(q.Since, named) {
-		return ErrDeleted
-	}
-	return err
+	return nil
 }
 
 // stubsAfter returns the next page of the stubs in the range that the query may select, of the compactions up to a

@@ -100,7 +100,7 @@ func runCheck(ctx context.Context, o *history.Reader, limit string) error {
 	}
 	i := newInspection(bytes)
 	i.keys = o.From.Keys
-	now := versions.Query{Selection: versions.Selection{Prefix: o.Prefix}, Since: versions.Newest}
+	now := versions.Query{Selection: versions.Selection{Prefix: o.Prefix}, Since: versions.Newest, Detail: versions.Metadata}
 	_, err = o.Source.Read(ctx, now, func(v versions.Version) error {
 		o.WarnOfPlugin(ctx, v)
 		i.add(ctx, v)
@@ -166,7 +166,7 @@ func (i *inspection) add(ctx context.Context, v versions.Version) {
 		i.secret[resource] = true
 		v.Value = i.keys.Decrypt(ctx, v.Key, v.Value)
 	}
-	if uint64(len(v.Value)) > i.limit {
+	if uint64(v.Size()) > i.limit {
 		i.find(resource, "large", v.Key)
 	}
 	if _, lacksKey := metadata.EncryptionOf(v.Value); lacksKey {

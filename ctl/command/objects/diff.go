@@ -91,6 +91,7 @@ type comparison struct {
 	*history.Reader
 	spool   *history.Spool
 	objects map[string]*sides
+	maskID  uint64 // of the Secrets that were read, if they are masked
 }
 
 // sides are the versions of an object at both points in time. The revision is 0 if it does not exist.
@@ -104,7 +105,9 @@ type sides struct {
 // of that time are missing.
 func (c *comparison) read(ctx context.Context, selections []versions.Selection, at versions.Moment, side int) (short history.Short, err error) {
 	for _, s := range selections {
-		_, err := c.Read(ctx, versions.Query{Selection: s, Since: at, Until: at}, func(v versions.Version) (err error) {
+		hasMasks := false
+		period, err := c.Read(ctx, versions.Query{Selection: s, Since: at, Until: at}, func(v versions.Version) (err error) {
+			hasMasks = hasMasks || v.IsPartial()
 			o := c.objects[v.Key]
 			if o == nil {
 				o = &sides{resource: cli.ResourceName(v.Object.Group, v.Object.Resource)}
@@ -118,6 +121,13 @@ func (c *comparison) read(ctx context.Context, selections []versions.Selection, 
 		})
 		if err != nil {
 			return nil, err
+		}
+		if !hasMasks {
+			continue
+		}
+		// Another member has answered, or the member has restarted. Equal values would look different.
+		if c.maskID = cmp.Or(c.maskID, period.MaskID); c.maskID != period.MaskID {
+			return nil, versions.ErrDeleted
 		}
 	}
 	short, err = c.CheckHistory(ctx, at)

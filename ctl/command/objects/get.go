@@ -100,7 +100,7 @@ func (g *get) run(ctx context.Context, args []string) error {
 	for _, t := range references {
 		before := len(all)
 		exists := false
-		_, err := g.Read(ctx, versions.Query{Selection: g.Selection(t), Since: at, Until: at}, func(v versions.Version) error {
+		_, err := g.Read(ctx, versions.Query{Selection: g.Selection(t), Since: at, Until: at, Detail: g.detail()}, func(v versions.Version) error {
 			exists = true
 			if !selector.Empty() {
 				o, err := manifest.Metadata(v.Value)
@@ -138,6 +138,14 @@ func (g *get) run(ctx context.Context, args []string) error {
 		_, _ = fmt.Fprintf(g.Err, "no objects found%s\n", g.Where(references[0]))
 	}
 	return errors.Join(errs...)
+}
+
+// detail returns how much of each object the format shows.
+func (g *get) detail() versions.Detail {
+	if g.format.IsTable() || g.format.Format == render.FormatName {
+		return versions.Metadata
+	}
+	return versions.Whole
 }
 
 // keep returns what the format needs of a version.
@@ -226,7 +234,7 @@ func rowOf(v versions.Version) []string {
 		change = ago(changed(v, o))
 	}
 	return []string{
-		cmp.Or(v.Object.Namespace, "-"), v.Object.Name, strconv.FormatInt(v.Revision, 10), cli.Size(float64(len(v.Value))),
+		cmp.Or(v.Object.Namespace, "-"), v.Object.Name, strconv.FormatInt(v.Revision, 10), cli.Size(float64(v.Size())),
 		age, change, history.WriteOf(v).Manager,
 	}
 }

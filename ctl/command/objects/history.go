@@ -63,7 +63,8 @@ func runHistory(ctx context.Context, o *history.Reader, args []string) ([]histor
 		return nil, err
 	}
 	if len(writes) == 0 {
-		return nil, fmt.Errorf("%s does not exist%s, and has not existed since revision %d", references[0], o.Where(references[0]), max(period.Oldest, 1))
+		return nil, fmt.Errorf("%s does not exist%s, and has not existed since revision %d%s",
+			references[0], o.Where(references[0]), max(period.Oldest, 1), o.HintOnNamespaces(ctx, references[0]))
 	}
 	slices.SortFunc(writes, func(a, b history.Edit) int { return cmp.Compare(a.Revision, b.Revision) })
 	return writes, nil

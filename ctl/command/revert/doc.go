@@ -7,9 +7,9 @@
 // Both commands read the past from the store, and write only through kube-apiserver. A write to the store would skip
 // admission, and the garbage collector remembers that an owner's UID is gone. Both take the same steps (command.go):
 //
-//  1. Read. input.go holds the versions of objects. past.go reads those that the plan needs (with query.go), and
-//     fallback.go adds what only backups have. present.go adds related objects of the present (with pending.go).
-//     crowded.go ends the command if it needs a resource that has lost its versions before the others.
+//  1. Read. input.go holds the versions of objects. past.go reads those that the plan needs (with query.go and
+//     links.go), and fallback.go adds what only backups have. present.go adds related objects of the present (with
+//     pending.go). crowded.go ends the command if it needs a resource that has lost its versions before the others.
 //  2. Plan, by a pure function.
 //  3. Stop at known trouble. stop.go waits for pending deletions, and says what to do. check.go asks kube-apiserver for
 //     a dry run of each step.

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/history"
@@ -37,7 +36,7 @@ func (p *planInput) warningOfElsewhere(ctx context.Context, steps []*undo.Step) 
 	if len(namespaces) == 0 {
 		return ""
 	}
-	q := versions.Query{Selection: versions.Selection{Prefix: p.Prefix}, Since: since, Until: p.until, Changed: since != versions.Newest, Withheld: true}
+	q := versions.Query{Since: since, Until: p.until, Changed: since != versions.Newest, Withheld: true, Detail: versions.NoValue}
 	found := map[string]bool{}
 	err := p.readElsewhere(ctx, q, func(v versions.Version) error {
 		isInside := namespaces[path.Base(path.Dir(v.Key))] || (namespaces[""] && v.Object.Namespace != "")
@@ -99,33 +98,28 @@ func (p *planInput) wholeNamespaces(steps []*undo.Step) (namespaces map[string]b
 
 // readElsewhere reads the keys that are of no known resource, as far as the user may.
 func (p *planInput) readElsewhere(ctx context.Context, q versions.Query, fn func(versions.Version) error) error {
-	known, err := p.InNamespace(ctx, "", q.Since)
+	known, err := p.Resources(ctx, q.Since)
 	if err != nil {
 		return err
 	}
 	for _, res := range p.results { // only a backup may know their CRDs
-		known = append(known, res.Selection)
-	}
-	starts := []string{clientv3.GetPrefixRangeEnd("/")}
-	isKnown := map[string]bool{}
-	for _, s := range known {
-		isKnown[cli.ResourceName(s.Resource.Group, s.Resource.Plural)] = true
-		starts = append(starts, registry.Key{Prefix: p.Prefix, Group: s.Resource.Group, Resource: s.Resource.Plural}.String())
-	}
-	slices.Sort(starts)
-	from := "/"
-	for _, start := range starts {
-		if from < start {
-			q.Range = [2]string{from, start}
-			period, err := p.ownSource().Read(ctx, q, fn)
-			if err != nil && !errors.Is(err, rpctypes.ErrPermissionDenied) {
-				return err
-			}
-			if !isKnown[period.Crowded] { // the search can't find what that resource has lost
-				p.WarnOfCrowded(period)
-			}
+		known = append(known, res.Group...)
+		if res.Resource != nil {
+			known = append(known, *res.Resource)
 		}
-		from = max(from, clientv3.GetPrefixRangeEnd(start))
 	}
-	return nil
+	q.Selection = versions.Selection{Prefix: p.Prefix, Except: known, AnyPrefix: true}
+	period, err := p.ownSource().Read(ctx, q, fn)
+	if errors.Is(err, rpctypes.ErrPermissionDenied) { // a tenant may read only its own prefix
+		q.AnyPrefix = false
+		period, err = p.ownSource().Read(ctx, q, fn)
+	}
+	if errors.Is(err, rpctypes.ErrPermissionDenied) {
+		return nil
+	}
+	isKnown := slices.ContainsFunc(known, func(r registry.Resource) bool { return cli.ResourceName(r.Group, r.Plural) == period.Crowded })
+	if !isKnown { // the search can't find what that resource has lost
+		p.WarnOfCrowded(period)
+	}
+	return err
 }

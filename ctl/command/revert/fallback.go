@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -341,7 +342,7 @@ func (f *fallback) fill(ctx context.Context, from versions.Source, b *backup, ga
 		}
 		// The history has these objects, unless they were deleted before it began.
 		first := map[string]versions.Version{}
-		q := versions.Query{Selection: res.Selection, Since: versions.Moment{Revision: res.Named}, Withheld: true}
+		q := versions.Query{Selection: res.Selection, Since: versions.Moment{Revision: res.Named}, Withheld: true, Detail: versions.NoValue}
 		_, err := f.Source.Read(ctx, q, func(v versions.Version) error {
 			if old, ok := first[v.Key]; !ok || v.Revision < old.Revision {
 				v.Value = nil
@@ -413,21 +414,20 @@ func assumeDeleted(h *undo.KeyHistory, begins, again int64) {
 	h.Add(&undo.Version{Revision: begins, Deleted: true, Assumed: true})
 }
 
-// withDeletedCRDs adds the custom resources of a namespace whose CRDs were deleted before the history began. Only the
-// backups know these.
-func (p *planInput) withDeletedCRDs(ctx context.Context, all []versions.Selection, namespace string, since versions.Moment) ([]versions.Selection, error) {
-	if p.From.IsBackup() {
+// withDeletedCRDs adds the custom resources whose CRDs were deleted before the history began. Only the backups know
+// these.
+func (p *planInput) withDeletedCRDs(ctx context.Context, all []registry.Resource, since versions.Moment) ([]registry.Resource, error) {
+	if p.From.IsBackup() || since == (versions.Moment{}) { // no backup is read then
 		return all, nil
 	}
-	res, err := p.readCounting(ctx, p.builtin(undo.CRDs, ""), since)
+	res, err := p.searchCounting(ctx, p.builtin(undo.CRDs, ""), since)
 	if err != nil || res.filled == nil {
 		return all, err
 	}
-	for _, h := range res.histories {
-		plural, group, _ := strings.Cut(h.Object.Name, ".")
-		if !slices.ContainsFunc(all, func(sel versions.Selection) bool { return sel.Resource.Group == group && sel.Resource.Plural == plural }) {
-			r := &registry.Resource{Group: group, Plural: plural, Namespaced: true}
-			all = append(all, versions.Selection{Prefix: p.Prefix, Resource: r, Namespace: namespace})
+	for _, key := range slices.Sorted(maps.Keys(res.histories)) {
+		plural, group, _ := strings.Cut(res.histories[key].Object.Name, ".")
+		if r := (registry.Resource{Group: group, Plural: plural, Namespaced: true}); !slices.Contains(all, r) {
+			all = append(all, r)
 		}
 	}
 	return all, nil

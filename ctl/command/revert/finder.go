@@ -5,12 +5,14 @@ package revert
 
 import (
 	"context"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"keelson.io/keelson/ctl/history"
 	"keelson.io/keelson/ctl/versions"
+	"keelson.io/keelson/registry"
 	"keelson.io/keelson/registry/object/manifest"
 	"keelson.io/keelson/undo"
 )
@@ -47,26 +49,58 @@ func newStoreFinder(p *planInput) *storeFinder {
 	}
 }
 
+// typeOf returns the type of a kind, or nil if there is no such type.
+func (s *storeFinder) typeOf(ctx context.Context, kind schema.GroupKind) *manifest.Type {
+	t, known := s.types[kind]
+	if !known {
+		if found, err := s.Resource(ctx, kind.String()); err == nil {
+			t = &found
+		}
+		s.types[kind] = t
+	}
+	return t
+}
+
+// keyOf returns the key of an object whose type is known.
+func (s *storeFinder) keyOf(t *manifest.Type, ref undo.Reference) registry.Key {
+	k := registry.Key{Prefix: s.Prefix, Group: t.Group, Resource: t.Plural, Name: ref.Name}
+	if t.Namespaced {
+		k.Namespace = ref.Namespace
+	}
+	return k
+}
+
+// readAll adds those of some objects that exist to the related objects of the plan, and returns them. It reads once.
+func (s *storeFinder) readAll(ctx context.Context, refs []undo.Reference) ([]*undo.KeyHistory, error) {
+	all := versions.Selection{Prefix: s.Prefix}
+	for _, ref := range refs {
+		t := s.typeOf(ctx, ref.Kind)
+		if t == nil {
+			continue
+		}
+		all.Keys = append(all.Keys, s.keyOf(t, ref).String())
+		if !all.Has(t.Group, t.Plural) {
+			all.Group = append(all.Group, t.Resource)
+		}
+	}
+	if len(all.Keys) == 0 {
+		return nil, ctx.Err()
+	}
+	slices.Sort(all.Keys)
+	all.Keys = slices.Compact(all.Keys)
+	return s.readRelated(ctx, s.Source, versions.Query{Selection: all, Since: versions.Newest})
+}
+
 // read adds an object to the related objects of the plan, and returns it. It is nil if it does not exist.
 func (s *storeFinder) read(ctx context.Context, ref undo.Reference) (*undo.KeyHistory, error) {
 	if h, known := s.found[ref]; known {
 		return h, nil
 	}
-	t, known := s.types[ref.Kind]
-	if !known {
-		if found, err := s.Resource(ctx, ref.Kind.String()); err == nil {
-			t = &found
-		}
-		s.types[ref.Kind] = t
-	}
+	t := s.typeOf(ctx, ref.Kind)
 	if t == nil {
 		return nil, ctx.Err()
 	}
-	selection := versions.Selection{Prefix: s.Prefix, Resource: &t.Resource, Name: ref.Name}
-	if t.Namespaced {
-		selection.Namespace = ref.Namespace
-	}
-	h, err := s.readOne(ctx, ref.Kind, selection)
+	h, err := s.readOne(ctx, ref.Kind, s.selectionOf(s.keyOf(t, ref)))
 	if err == nil {
 		s.found[ref] = h
 	}
@@ -86,7 +120,7 @@ func (s *storeFinder) readOne(ctx context.Context, kind schema.GroupKind, one ve
 		a.objects, _ = s.readWholeArea(ctx, one)
 	}
 	if a.objects == nil {
-		found, err := s.readRelated(ctx, s.Source, versions.Query{Selection: one, Since: versions.Newest}, all)
+		found, err := s.readRelated(ctx, s.Source, versions.Query{Selection: one, Since: versions.Newest})
 		if len(found) == 0 {
 			return nil, err
 		}
@@ -107,7 +141,7 @@ func (s *storeFinder) readOne(ctx context.Context, kind schema.GroupKind, one ve
 func (s *storeFinder) readWholeArea(ctx context.Context, one versions.Selection) (map[string]spooledVersion, error) {
 	one.Name = ""
 	objects := map[string]spooledVersion{}
-	_, err := s.Source.Read(ctx, versions.Query{Selection: one, Since: versions.Newest}, func(v versions.Version) error {
+	_, err := s.Source.Read(ctx, versions.Query{Selection: one, Since: versions.Newest, Masked: true}, func(v versions.Version) error {
 		value, err := s.contents.Put(v.Value)
 		v.Value = nil
 		objects[v.Object.Name] = spooledVersion{v, value}

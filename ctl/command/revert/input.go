@@ -23,7 +23,7 @@ import (
 type contents struct {
 	*history.Spool
 	values []history.Spooled
-	// secrets has the versions of Secrets that the member has given with their content.
+	// secrets has the versions of Secrets that the member has given with their content, and not masked.
 	secrets map[written]*undo.Version
 }
 
@@ -76,6 +76,12 @@ func newPlanInput(r *history.Reader, kept *contents) *planInput {
 // manyKeys is the size from which the input is most of the heap, which should then not double between two collections.
 const manyKeys = 30_000
 
+// masksSecrets says that the command neither writes nor prints any Secret, so that the member need not send their
+// values.
+func (p *planInput) masksSecrets() bool {
+	return !p.scope.Needs("", undo.Secrets) || (p.scope.Manifests && !p.scope.Reveal)
+}
+
 // add adds a version to the key histories of the plan. from is nil if it is the source's.
 func (p *planInput) add(v versions.Version, from *undo.Backup) (*undo.KeyHistory, error) {
 	return p.addTo(p.objects.Histories, v, from)
@@ -102,7 +108,7 @@ func (p *planInput) addTo(histories map[string]*undo.KeyHistory, v versions.Vers
 		return nil, err
 	}
 	added.Backup = from
-	if h.Is(undo.Secrets) && from == nil && v.Value != nil {
+	if h.Is(undo.Secrets) && from == nil && v.Value != nil && !v.IsPartial() {
 		p.contents.secrets[written{h.Key, v.Revision}] = added
 	}
 	h.Add(added)

@@ -113,7 +113,8 @@ func (p *planInput) checkExcluded(ctx context.Context) error {
 			return err
 		}
 		found := false
-		q := versions.Query{Selection: versions.Selection{Prefix: p.Prefix, Resource: &references[0].Resource, Name: t.Name}, Since: p.since, Withheld: true}
+		s := versions.Selection{Prefix: p.Prefix, Resource: &references[0].Resource, Name: t.Name}
+		q := versions.Query{Selection: s, Since: p.since, Withheld: true, Detail: versions.NoValue}
 		_, err = p.Source.Read(ctx, q, func(versions.Version) error {
 			found = true
 			return nil

@@ -14,6 +14,7 @@ import (
 
 	"keelson.io/keelson/ctl/history"
 	"keelson.io/keelson/ctl/versions"
+	"keelson.io/keelson/registry"
 	"keelson.io/keelson/undo"
 )
 
@@ -30,7 +31,7 @@ func (p *planInput) readChanges(ctx context.Context, args []string, since point)
 	}
 	for _, s := range selections {
 		res := &queryResult{Selection: s, since: p.since, histories: map[string]*undo.KeyHistory{}}
-		q := versions.Query{Selection: s, Since: p.since, Changed: s.Name == "", Withheld: true}
+		q := versions.Query{Selection: s, Since: p.since, Changed: s.Name == "", Withheld: true, Masked: p.masksSecrets()}
 		res.Period, err = p.Read(ctx, q, func(v versions.Version) error { return p.addToResult(res, v) })
 		if err != nil {
 			return err
@@ -56,7 +57,7 @@ func (p *planInput) readChanges(ctx context.Context, args []string, since point)
 	histories := slices.Collect(maps.Values(p.objects.Histories))
 	for _, r := range p.references {
 		if r.Name != "" && !slices.ContainsFunc(histories, func(h *undo.KeyHistory) bool { return selects(p.Selection(r), h.Object) }) {
-			return fmt.Errorf("%s does not exist%s, and did not exist at %s either", r, p.Where(r), since.text)
+			return fmt.Errorf("%s does not exist%s, and did not exist at %s either%s", r, p.Where(r), since.text, p.HintOnNamespaces(ctx, r))
 		}
 	}
 	return nil
@@ -88,48 +89,59 @@ func (p *planInput) readDeletions(ctx context.Context) ([]undo.MissingContent, e
 		}
 	}
 	// The deletion of a namespace or a CRD tells from when on the rest is of interest.
+	if err := p.readContainers(ctx); err != nil {
+		return nil, err
+	}
 	needs := undo.PastNeeds(&p.objects, p.scope)
-	if needs.Containers {
-		if err := p.readNeeded(ctx, undo.Namespaces, undo.CRDs); err != nil {
+	for _, area := range needs.Contents {
+		results, err := p.searchArea(ctx, area)
+		if err != nil {
 			return nil, err
 		}
-		needs = undo.PastNeeds(&p.objects, p.scope)
-	}
-	for _, area := range needs.Contents {
-		if err := p.readArea(ctx, area); err != nil {
+		if err := p.fetchAll(ctx, results...); err != nil {
 			return nil, err
 		}
 	}
 	if needs.Dependents != nil {
-		if err := p.readArea(ctx, *needs.Dependents); errors.Is(err, rpctypes.ErrPermissionDenied) {
+		results, err := p.searchArea(ctx, *needs.Dependents)
+		if errors.Is(err, rpctypes.ErrPermissionDenied) {
 			p.notes = append(p.notes, fmt.Sprintf("can't search for deleted dependents: %v", err))
 		} else if err != nil {
 			return nil, err
 		}
+		if err := p.fetchLinked(ctx, results); err != nil {
+			return nil, err
+		}
 	}
 	needs = undo.PastNeeds(&p.objects, p.scope)
-	var needed []string
-	if needs.Containers {
-		needed = append(needed, undo.Namespaces, undo.CRDs)
+	if err := p.readContainers(ctx); err != nil {
+		return nil, err
 	}
 	if needs.Volumes && !p.scope.Manifests {
-		needed = append(needed, undo.PVs)
+		return needs.Missing, p.readNeeded(ctx, p.builtin(undo.PVs, ""))
 	}
-	return needs.Missing, p.readNeeded(ctx, needed...)
+	return needs.Missing, nil
 }
 
 // readArguments reads the deletions that the arguments of undelete cover.
 func (p *planInput) readArguments(ctx context.Context) error {
 	if p.scope.IsWide() {
-		return p.readNamespace(ctx, p.Namespace, p.since)
+		results, err := p.searchNamespace(ctx, p.Namespace, p.since)
+		if err != nil {
+			return err
+		}
+		return p.fetchAll(ctx, results...)
 	}
 	for _, r := range p.references {
 		since := p.since
 		if r.Name == "" {
 			since = p.sinceForTypes()
 		}
-		res, err := p.readCounting(ctx, p.Selection(r), since)
+		res, err := p.searchCounting(ctx, p.Selection(r), since)
 		if err != nil {
+			return err
+		}
+		if err := p.fetchAll(ctx, res); err != nil {
 			return err
 		}
 		// An object may have been deleted before the history began.
@@ -149,18 +161,48 @@ func (p *planInput) sinceForTypes() versions.Moment {
 	return p.since
 }
 
-// readNeeded reads the deletions of resources that objects need. A gap is no loss here: an object is deleted before its
-// namespace and its CRD, and none of these resources is ever crowded.
-func (p *planInput) readNeeded(ctx context.Context, resources ...string) error {
-	for _, resource := range resources {
-		if _, err := p.deleted(ctx, p.builtin(resource, ""), p.sinceForTypes()); err != nil {
+// readContainers reads the deletions of the namespaces and the CRDs that the deleted objects were in.
+func (p *planInput) readContainers(ctx context.Context) error {
+	if !undo.PastNeeds(&p.objects, p.scope).Containers {
+		return nil
+	}
+	namespaces := map[string]bool{}
+	crds := map[string]bool{}
+	for _, h := range p.objects.Histories {
+		if h.Object.Namespace != "" {
+			namespaces[h.Object.Namespace] = true
+		}
+		if h.IsCustom() {
+			crds[h.Resource()] = true
+		}
+	}
+	for resource, names := range map[string]map[string]bool{undo.Namespaces: namespaces, undo.CRDs: crds} {
+		if len(names) == 0 {
+			continue
+		}
+		s := p.builtin(resource, "")
+		for _, name := range slices.Sorted(maps.Keys(names)) {
+			s.Keys = append(s.Keys, registry.Key{Prefix: p.Prefix, Group: s.Resource.Group, Resource: s.Resource.Plural, Name: name}.String())
+		}
+		if err := p.readNeeded(ctx, s); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (p *planInput) readArea(ctx context.Context, area undo.Area) error {
+// readNeeded reads the deletions of namespaces, CRDs or PVs that other objects need. A gap is no loss here: an object
+// is deleted before its namespace and its CRD, and none of these resources is ever crowded.
+func (p *planInput) readNeeded(ctx context.Context, s versions.Selection) error {
+	res, err := p.search(ctx, s, p.sinceForTypes())
+	if err != nil {
+		return err
+	}
+	return p.fetchAll(ctx, res)
+}
+
+// searchArea finds the deletions in an area.
+func (p *planInput) searchArea(ctx context.Context, area undo.Area) ([]*queryResult, error) {
 	since := p.since
 	switch {
 	case p.scope.HasPoint:
@@ -170,32 +212,41 @@ func (p *planInput) readArea(ctx context.Context, area undo.Area) error {
 		since.Revision = area.After
 	}
 	if area.Resource == "" {
-		return p.readNamespace(ctx, area.Namespace, since)
+		return p.searchNamespace(ctx, area.Namespace, since)
 	}
-	_, err := p.readCounting(ctx, p.objectsOfCRD(area.Resource), since)
-	return err
+	res, err := p.searchCounting(ctx, p.objectsOfCRD(area.Resource), since)
+	if err != nil {
+		return nil, err
+	}
+	return []*queryResult{res}, nil
 }
 
-// readNamespace reads what was deleted in a namespace after a point in time, or in all if the name is empty.
-func (p *planInput) readNamespace(ctx context.Context, name string, since versions.Moment) error {
-	selections, err := p.InNamespace(ctx, name, since)
+// searchNamespace finds what was deleted in a namespace after a point in time, or in all if the name is empty.
+func (p *planInput) searchNamespace(ctx context.Context, name string, since versions.Moment) (results []*queryResult, _ error) {
+	resources, err := p.Resources(ctx, since)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if selections, err = p.withDeletedCRDs(ctx, selections, name, since); err != nil {
-		return err
+	if resources, err = p.withDeletedCRDs(ctx, resources, since); err != nil {
+		return nil, err
+	}
+	selections, err := p.Grouped(ctx, resources, name)
+	if err != nil {
+		return nil, err
 	}
 	for _, s := range history.WithoutEventsAndLeases(selections) {
-		if _, err := p.readCounting(ctx, s, since); err != nil {
-			return err
+		res, err := p.searchCounting(ctx, s, since)
+		if err != nil {
+			return nil, err
 		}
+		results = append(results, res)
 	}
-	return nil
+	return results, nil
 }
 
-// readCounting is deleted for a selection in which a gap of the history counts.
-func (p *planInput) readCounting(ctx context.Context, s versions.Selection, since versions.Moment) (*queryResult, error) {
-	res, err := p.deleted(ctx, s, since)
+// searchCounting is search for a selection in which a gap of the history counts.
+func (p *planInput) searchCounting(ctx context.Context, s versions.Selection, since versions.Moment) (*queryResult, error) {
+	res, err := p.search(ctx, s, since)
 	if err != nil {
 		return nil, err
 	}
@@ -208,6 +259,7 @@ func (p *planInput) readCounting(ctx context.Context, s versions.Selection, sinc
 		p.isUnbounded = true
 	case !isUnbounded && !res.covered() && !res.filled.precedes(since):
 		p.gaps = append(p.gaps, res)
+		return res, p.fetchAll(ctx, res) // the owners that tell which objects matter may be in a backup
 	}
 	return res, nil
 }

@@ -10,12 +10,11 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/history"
 	"keelson.io/keelson/ctl/versions"
+	"keelson.io/keelson/registry"
 	"keelson.io/keelson/registry/object/manifest"
 	"keelson.io/keelson/undo"
 	"keelson.io/keelson/undo/nature"
@@ -71,7 +70,7 @@ func (p *planInput) readPending(ctx context.Context, incident *undo.Version) err
 		case h.Is(undo.Namespaces):
 			err = p.readAllIn(ctx, h.Object.Name, isPending)
 		case h.Is(undo.CRDs):
-			_, err = p.readRelated(ctx, p.Source, versions.Query{Selection: p.objectsOfCRD(h.Object.Name), Since: versions.Newest}, isPending)
+			err = p.readChosen(ctx, p.Source, versions.Query{Selection: p.objectsOfCRD(h.Object.Name), Since: versions.Newest}, isPending)
 		}
 		if err != nil {
 			return err
@@ -80,39 +79,36 @@ func (p *planInput) readPending(ctx context.Context, incident *undo.Version) err
 	return p.readDependents(ctx)
 }
 
+func isPending(l *links) bool { return l.isPending }
+
+// readPendingSince reads the custom resources, namespaces and CRDs whose deletions have begun since an incident.
 func (p *planInput) readPendingSince(ctx context.Context, incident *undo.Version) error {
 	since := versions.Moment{Revision: max(incident.Revision-1, 1)}
 	if incident.Seconds > 0 {
 		since = versions.Moment{Time: time.Unix(incident.Seconds, 0).Add(-undo.Nearby)}
 	}
-	selections, err := p.InNamespace(ctx, "", versions.Newest)
+	resources, err := p.Resources(ctx, versions.Newest)
 	if err != nil {
 		return err
 	}
-	for _, s := range selections {
-		isContainer := slices.Contains([]string{undo.Namespaces, undo.CRDs}, cli.ResourceName(s.Resource.Group, s.Resource.Plural))
-		if !isContainer && nature.OfResource(s.Resource.Group, s.Resource.Plural) != nature.Custom {
-			continue
-		}
-		if _, err := p.readRelated(ctx, p.ownSource(), versions.Query{Selection: s, Since: since, Changed: true}, isPending); err != nil {
-			return err
-		}
-	}
-	return nil
+	s := versions.Selection{Prefix: p.Prefix, Group: slices.DeleteFunc(resources, func(r registry.Resource) bool {
+		isContainer := r == manifest.Namespaces.Resource || r == manifest.Definitions.Resource
+		return !isContainer && nature.OfResource(r.Group, r.Plural) != nature.Custom
+	})}
+	return p.readChosen(ctx, p.ownSource(), versions.Query{Selection: s, Since: since, Changed: true}, isPending)
 }
 
-// readAllIn reads the present objects of a namespace, or of all, that keep accepts.
-func (p *planInput) readAllIn(ctx context.Context, namespace string, keep func(versions.Version) bool) error {
-	selections, err := p.InNamespace(ctx, namespace, versions.Newest)
+// readAllIn reads the present objects of a namespace, or of all, that are wanted.
+func (p *planInput) readAllIn(ctx context.Context, namespace string, wanted func(*links) bool) error {
+	resources, err := p.Resources(ctx, versions.Newest)
 	if err != nil {
 		return err
 	}
-	for _, s := range history.WithoutEventsAndLeases(selections) {
-		if _, err := p.readRelated(ctx, p.Source, versions.Query{Selection: s, Since: versions.Newest}, keep); err != nil {
-			return err
-		}
-	}
-	return nil
+	resources = slices.DeleteFunc(resources, func(r registry.Resource) bool {
+		return history.IsEventOrLease(r.Plural) || (namespace != "" && !r.Namespaced)
+	})
+	s := versions.Selection{Prefix: p.Prefix, Group: resources, Namespace: namespace}
+	return p.readChosen(ctx, p.Source, versions.Query{Selection: s, Since: versions.Newest}, wanted)
 }
 
 // ownSource is the source without the backups that revert has joined to it.
@@ -137,9 +133,8 @@ func (p *planInput) readDependents(ctx context.Context) error {
 	if namespaces[""] {
 		namespaces = map[string]bool{"": true}
 	}
-	isOwned := func(v versions.Version) bool {
-		o, err := manifest.Metadata(v.Value)
-		return err == nil && slices.ContainsFunc(o.OwnerReferences, func(ref metav1.OwnerReference) bool { return owners[ref.UID] })
+	isOwned := func(l *links) bool {
+		return slices.ContainsFunc(l.owners, func(uid types.UID) bool { return owners[uid] })
 	}
 	for namespace := range namespaces {
 		if err := p.readAllIn(ctx, namespace, isOwned); err != nil {

@@ -31,7 +31,7 @@ func (p *planInput) readPresent(ctx context.Context, cluster *applier) error {
 	for h, since := range needs.Records {
 		q := versions.Query{Selection: p.selectionOf(h.Object), Since: versions.Moment{Time: since}}
 		// Without them, the advised command stops at the next earlier version.
-		_, _ = p.readRelated(ctx, p.ownSource(), q, all)
+		_, _ = p.readRelated(ctx, p.ownSource(), q)
 	}
 	if p.From.IsBackup() { // which does not tell what exists
 		p.objects.Unreadable = needs.Areas
@@ -47,17 +47,15 @@ func (p *planInput) readPresent(ctx context.Context, cluster *applier) error {
 	for area := range needs.Areas {
 		plural, group, _ := strings.Cut(area.Resource, ".")
 		q := versions.Query{Selection: p.selectionOf(registry.Key{Group: group, Resource: plural, Namespace: area.Namespace}), Since: versions.Newest}
-		if _, err := p.readRelated(ctx, p.Source, q, all); errors.Is(err, rpctypes.ErrPermissionDenied) {
+		if _, err := p.readRelated(ctx, p.Source, q); errors.Is(err, rpctypes.ErrPermissionDenied) {
 			p.notes = append(p.notes, fmt.Sprintf("can't check the existing %s: %v", area.Resource, err))
 			p.objects.Unreadable[area] = true
 		} else if err != nil {
 			return err
 		}
 	}
-	for _, ref := range needs.Objects {
-		if _, err := now.read(ctx, ref); err != nil {
-			return err
-		}
+	if _, err := now.readAll(ctx, needs.Objects); err != nil {
+		return err
 	}
 	err := p.readPending(ctx, needs.Incident)
 	if errors.Is(err, rpctypes.ErrPermissionDenied) {
@@ -77,13 +75,11 @@ func (p *planInput) readPresent(ctx context.Context, cluster *applier) error {
 	return nil
 }
 
-// readRelated adds the selected objects that keep accepts, and returns them.
-func (p *planInput) readRelated(ctx context.Context, from versions.Source, q versions.Query, keep func(versions.Version) bool) ([]*undo.KeyHistory, error) {
+// readRelated adds the selected objects, and returns them. No step writes a related object, so Secrets are masked.
+func (p *planInput) readRelated(ctx context.Context, from versions.Source, q versions.Query) ([]*undo.KeyHistory, error) {
 	found := map[*undo.KeyHistory]bool{}
+	q.Masked = true
 	period, err := from.Read(ctx, q, func(v versions.Version) error {
-		if !keep(v) {
-			return nil
-		}
 		h, err := p.addTo(p.objects.Related, v, nil)
 		found[h] = true
 		return err
@@ -99,54 +95,113 @@ func (p *planInput) readRelated(ctx context.Context, from versions.Source, q ver
 	return slices.Collect(maps.Keys(found)), nil
 }
 
-func all(versions.Version) bool { return true }
+// readChosen adds those of the selected objects that still exist and are wanted, as they are now.
+func (p *planInput) readChosen(ctx context.Context, from versions.Source, q versions.Query, wanted func(*links) bool) error {
+	var keys []string
+	q.Detail = versions.Links
+	_, err := from.Read(ctx, q, func(v versions.Version) error {
+		var l links
+		if l.add(v); v.Next == 0 && wanted(&l) {
+			keys = append(keys, v.Key)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	slices.Sort(keys)
+	return p.readKeys(ctx, from, q.Selection, keys)
+}
 
-// readDisks reads the PVCs and PVs, the Pods beside a PVC that is being deleted, and what all these would go with.
+// readKeys adds some of the selected objects, as they are now. The keys are in order.
+func (p *planInput) readKeys(ctx context.Context, from versions.Source, s versions.Selection, keys []string) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	s.Keys = keys
+	_, err := p.readRelated(ctx, from, versions.Query{Selection: s, Since: versions.Newest})
+	return err
+}
+
+// readDisks reads the PVCs and PVs, the Pods beside a PVC that is being deleted, and what all these would go with. A
+// step in a namespace can only affect the PVCs of that namespace.
 func (s *storeFinder) readDisks(ctx context.Context) error {
 	since := versions.Newest
 	if s.scope.Reverts { // which asks which PVCs are new
 		since = s.since
 	}
-	queue, err := s.readRelated(ctx, s.Source, versions.Query{Selection: s.builtin(undo.PVCs, ""), Since: since}, all)
+	namespace := s.onlyNamespace()
+	pvcs, err := s.readRelated(ctx, s.Source, versions.Query{Selection: s.builtin(undo.PVCs, namespace), Since: since})
 	if err != nil {
 		return err
 	}
-	selections := []versions.Selection{s.builtin(undo.PVs, "")}
-	for _, pvc := range queue {
-		isListed := slices.ContainsFunc(selections, func(one versions.Selection) bool { return one.Namespace == pvc.Object.Namespace })
-		if pvc.IsPending() && !isListed {
-			selections = append(selections, s.builtin(undo.Pods, pvc.Object.Namespace))
-		}
+	volumes, err := s.readVolumes(ctx, namespace, pvcs)
+	if err != nil {
+		return err
 	}
-	for _, selection := range selections {
-		found, err := s.readRelated(ctx, s.Source, versions.Query{Selection: selection, Since: versions.Newest}, all)
+	all := slices.Concat(pvcs, volumes)
+	hasPods := map[string]bool{}
+	for _, pvc := range pvcs {
+		if !pvc.IsPending() || hasPods[pvc.Object.Namespace] {
+			continue
+		}
+		hasPods[pvc.Object.Namespace] = true
+		pods, err := s.readRelated(ctx, s.Source, versions.Query{Selection: s.builtin(undo.Pods, pvc.Object.Namespace), Since: versions.Newest})
 		if err != nil {
 			return err
 		}
-		queue = append(queue, found...)
+		all = append(all, pods...)
 	}
-	return s.readAncestors(ctx, queue)
+	return s.readAncestors(ctx, all)
 }
 
-// readAncestors reads the owners, the namespaces and the CRDs of some objects, and theirs.
-func (s *storeFinder) readAncestors(ctx context.Context, queue []*undo.KeyHistory) error {
-	seen := map[undo.Reference]bool{}
-	for i := 0; i < len(queue); i++ {
-		for _, ref := range s.objects.Parents(queue[i]) {
-			if seen[ref] {
-				continue
-			}
-			seen[ref] = true
-			parent, err := s.read(ctx, ref)
-			if err != nil {
-				return err
-			}
-			if parent != nil {
-				queue = append(queue, parent)
-			}
+// onlyNamespace returns the one namespace that the plan can affect, or "" if there is no such namespace.
+func (p *planInput) onlyNamespace() string {
+	namespaces := map[string]bool{}
+	for _, h := range p.objects.Histories {
+		isOnlyCreated := h.Object.Namespace == "" && h.Last().Deleted
+		isUnchanged := h.Last().Revision <= h.Then
+		if !isOnlyCreated && !isUnchanged {
+			namespaces[h.Object.Namespace] = true
 		}
 	}
-	return nil
+	if len(namespaces) != 1 {
+		return ""
+	}
+	return slices.Collect(maps.Keys(namespaces))[0]
+}
+
+// readVolumes reads the PVs of the PVCs in a namespace, or all PVs.
+func (s *storeFinder) readVolumes(ctx context.Context, namespace string, pvcs []*undo.KeyHistory) ([]*undo.KeyHistory, error) {
+	if namespace == "" {
+		return s.readRelated(ctx, s.Source, versions.Query{Selection: s.builtin(undo.PVs, ""), Since: versions.Newest})
+	}
+	var refs []undo.Reference
+	for _, h := range pvcs {
+		pvc, _ := s.load(h, h.Last()) // the plan reports a PVC that exists and can't be read
+		if name := undo.Text(pvc, "spec", "volumeName"); name != "" {
+			refs = append(refs, undo.Reference{Kind: undo.PVKind.GroupKind(), Name: name})
+		}
+	}
+	return s.readAll(ctx, refs)
+}
+
+// readAncestors reads the owners, the namespaces and the CRDs of some objects, and theirs, one generation at a time.
+func (s *storeFinder) readAncestors(ctx context.Context, generation []*undo.KeyHistory) (err error) {
+	seen := map[undo.Reference]bool{}
+	for len(generation) > 0 && err == nil {
+		var parents []undo.Reference
+		for _, h := range generation {
+			for _, ref := range s.objects.Parents(h) {
+				if !seen[ref] {
+					seen[ref] = true
+					parents = append(parents, ref)
+				}
+			}
+		}
+		generation, err = s.readAll(ctx, parents)
+	}
+	return err
 }
 
 // convert asks kube-apiserver for an object in the API version that it had. If that is not served, the plan says so.

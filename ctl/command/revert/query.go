@@ -7,13 +7,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/history"
 	"keelson.io/keelson/ctl/source"
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/registry"
-	"keelson.io/keelson/registry/object/manifest"
 	"keelson.io/keelson/undo"
 )
 
@@ -22,8 +23,17 @@ import (
 // queryKey is a versions.Query that can be a key.
 type queryKey struct {
 	resource        registry.Resource
+	group, keys     string
 	namespace, name string
 	since           versions.Moment
+}
+
+func keyOf(s versions.Selection, since versions.Moment) queryKey {
+	id := queryKey{group: fmt.Sprint(s.Group), keys: fmt.Sprint(s.Keys), namespace: s.Namespace, name: s.Name, since: since}
+	if s.Resource != nil {
+		id.resource = *s.Resource
+	}
+	return id
 }
 
 // queryResult has the objects that were read for a query.
@@ -32,6 +42,9 @@ type queryResult struct {
 	versions.Period
 	since     versions.Moment
 	histories map[string]*undo.KeyHistory
+	// found has the objects that a search has found, by their keys. Only those that the plan needs get histories.
+	found  map[string]*links
+	search versions.Query
 	// then and until find the revisions of the point in time and of --until. Each is nil if there is none.
 	then, until *resolved
 	// tried is how many backups were asked for what the history lacks, and filled the oldest one that was added.
@@ -39,8 +52,11 @@ type queryResult struct {
 	filled *backup
 }
 
-// resource returns the resource as an argument names it.
+// resource returns the resource as an argument names it, or "" for a group. No resource of a group is crowded.
 func (res *queryResult) resource() string {
+	if res.Resource == nil {
+		return ""
+	}
 	return cli.ResourceName(res.Resource.Group, res.Resource.Plural)
 }
 
@@ -54,59 +70,91 @@ func (res *queryResult) lacksCrowded() bool {
 
 func isCovered(p versions.Period) bool { return max(p.Since, 1) >= p.Named }
 
-// deleted returns the selected objects that were deleted after a point in time, or whose deletion has begun. It reads
-// twice, because most versions are of objects that still exist.
-func (p *planInput) deleted(ctx context.Context, s versions.Selection, since versions.Moment) (*queryResult, error) {
-	id := queryKey{*s.Resource, s.Namespace, s.Name, since}
+// search finds the selected objects that were deleted after a point in time, or whose deletion has begun. It reads only
+// their links, because most versions are of objects that still exist.
+func (p *planInput) search(ctx context.Context, s versions.Selection, since versions.Moment) (*queryResult, error) {
+	id := keyOf(s, since)
 	if res := p.results[id]; res != nil {
 		return res, nil
 	}
-	res := &queryResult{Selection: s, since: since, histories: map[string]*undo.KeyHistory{}}
-	keys := map[string]bool{}
-	// A snapshot does not tell what exists now. With a point in time, only the deletions in a WAL archive count.
-	usesWAL := p.From.HasWALArchive && p.scope.HasPoint
-	assumesAll := p.From.IsBackup() && !usesWAL
-	q := versions.Query{Selection: s, Since: since, Changed: !assumesAll && s.Name == "", Withheld: true}
+	res := &queryResult{Selection: s, since: since, histories: map[string]*undo.KeyHistory{}, found: map[string]*links{}}
+	assumesAll := p.assumesAll()
+	res.search = versions.Query{Selection: s, Since: since, Changed: !assumesAll && s.Name == "", Withheld: true, Detail: versions.Links}
 	var err error
-	res.Period, err = p.Source.Read(ctx, q, func(v versions.Version) error {
-		if v.Deleted || assumesAll || isPending(v) {
-			keys[v.Key] = true
+	res.Period, err = p.Source.Read(ctx, res.search, func(v versions.Version) error {
+		if res.found[v.Key] == nil {
+			res.found[v.Key] = &links{}
 		}
+		res.found[v.Key].add(v)
 		return nil
 	})
+	if err == nil {
+		err = history.CheckGroup(s, res.Period)
+	}
 	if err != nil {
 		return nil, err
 	}
+	maps.DeleteFunc(res.found, func(_ string, l *links) bool { return !l.isDeleted && !l.isPending && !assumesAll })
 	p.WarnOfGap(res.Period)
 	if res.covered() && !res.Exact() {
 		return nil, history.Inexact(res.Period)
-	}
-	if len(keys) > 0 {
-		if err := p.readAgain(ctx, res, q, keys); err != nil {
-			return nil, err
-		}
-	}
-	for _, h := range res.histories {
-		if assumesAll && !h.Last().Deleted {
-			h.Add(&undo.Version{Revision: res.Until + 1, Deleted: true, Assumed: true})
-		}
 	}
 	p.results[id] = res
 	return res, p.finishResult(ctx, res)
 }
 
-// readAgain adds the versions of some keys to a result.
-func (p *planInput) readAgain(ctx context.Context, res *queryResult, q versions.Query, keys map[string]bool) error {
-	again, err := p.Source.Read(ctx, q, func(v versions.Version) error {
-		if !keys[v.Key] {
-			return nil
+// assumesAll says whether all objects count as deleted, because a snapshot does not tell what exists now. With a point
+// in time, only the deletions in a WAL archive count.
+func (p *planInput) assumesAll() bool {
+	usesWAL := p.From.HasWALArchive && p.scope.HasPoint
+	return p.From.IsBackup() && !usesWAL
+}
+
+// fetchAll adds the versions of all objects that some searches have found.
+func (p *planInput) fetchAll(ctx context.Context, results ...*queryResult) error {
+	for _, res := range results {
+		if err := p.fetch(ctx, res, func(*links) bool { return true }); err != nil {
+			return err
 		}
-		return p.addToResult(res, v)
-	})
-	if err == nil && again.Oldest > max(res.Since, res.Oldest) {
+	}
+	return nil
+}
+
+// fetch adds the versions of the found objects that are wanted.
+func (p *planInput) fetch(ctx context.Context, res *queryResult, wanted func(*links) bool) error {
+	q := res.search
+	q.Detail = versions.Whole
+	q.Masked = p.masksSecrets()
+	q.Keys = res.keys(func(l *links) bool { return !l.isFetched && wanted(l) })
+	if len(q.Keys) == 0 {
+		return nil
+	}
+	again, err := p.Source.Read(ctx, q, func(v versions.Version) error { return p.addToResult(res, v) })
+	if err != nil {
+		return err
+	}
+	if again.Oldest > max(res.Since, res.Oldest) {
 		return versions.ErrDeleted
 	}
-	return err
+	for _, key := range q.Keys {
+		res.found[key].isFetched = true
+		if h := res.histories[key]; h != nil && p.assumesAll() && !h.Last().Deleted {
+			h.Add(&undo.Version{Revision: res.Until + 1, Deleted: true, Assumed: true})
+		}
+	}
+	res.setPeriod()
+	return nil
+}
+
+// keys returns the keys of the found objects that pass a test, in order.
+func (res *queryResult) keys(passes func(*links) bool) (keys []string) {
+	for key, l := range res.found {
+		if passes(l) {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
 }
 
 func (p *planInput) addToResult(res *queryResult, v versions.Version) error {
@@ -115,15 +163,6 @@ func (p *planInput) addToResult(res *queryResult, v versions.Version) error {
 		res.histories[h.Key] = h // v.Key is another copy
 	}
 	return err
-}
-
-// isPending says whether a version is the last one of an object that is being deleted.
-func isPending(v versions.Version) bool {
-	if v.Next != 0 || v.Value == nil {
-		return false
-	}
-	o, err := manifest.Metadata(v.Value)
-	return err == nil && o.DeletionTimestamp != nil
 }
 
 // finishResult notes what a result says about the source, and sets the period of its key histories.
@@ -147,7 +186,7 @@ func (p *planInput) finishResult(ctx context.Context, res *queryResult) error {
 	if p.scope.HasPoint {
 		res.then = &resolved{p.since, res.Period}
 	}
-	mayGetHistories := len(res.histories) > 0 || !res.covered()
+	mayGetHistories := len(res.histories)+len(res.found) > 0 || !res.covered()
 	if p.until != (versions.Moment{}) && mayGetHistories {
 		period, err := source.PeriodAt(ctx, p.Source, versions.Query{Selection: res.Selection, Withheld: true}, p.until)
 		switch {

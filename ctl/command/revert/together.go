@@ -16,6 +16,7 @@ import (
 
 	"keelson.io/keelson/ctl/source"
 	"keelson.io/keelson/ctl/versions"
+	"keelson.io/keelson/registry"
 	"keelson.io/keelson/registry/object/manifest"
 	"keelson.io/keelson/undo"
 	"keelson.io/keelson/undo/nature"
@@ -119,7 +120,7 @@ func (p *planInput) hintOnOthers(ctx context.Context, steps, planned []*undo.Ste
 		return ""
 	}
 	q := versions.Query{
-		Selection: versions.Selection{Prefix: p.Prefix}, Changed: true, Withheld: true,
+		Selection: versions.Selection{Prefix: p.Prefix, Except: records()}, Changed: true, Withheld: true, Detail: versions.NoValue,
 		Since: versions.Moment{Time: n.first.Add(-nearRelated)}, Until: versions.Moment{Time: n.last.Add(nearRelated)},
 	}
 	if _, err := source.PeriodAt(ctx, p.Source, q, q.Until); err != nil { // a file may end before that time
@@ -134,12 +135,15 @@ func (p *planInput) hintOnOthers(ctx context.Context, steps, planned []*undo.Ste
 		newest[v.Key] = v.Revision
 		delete(deletions, v.Key)
 		isStillDeleted := v.Deleted && v.Next == 0
-		if isStillDeleted && !v.Earlier && nature.OfResource(v.Object.Group, v.Object.Resource) != nature.Record {
+		if isStillDeleted && !v.Earlier && v.Revision > n.created { // describe would stop before an earlier one
 			deletions[v.Key] = v
 		}
 		return nil
 	})
 	maps.DeleteFunc(deletions, func(key string, v versions.Version) bool { return p.scope.Excludes(undo.NewKeyHistory(key, v.Object)) })
+	if err == nil {
+		err = p.dropControlled(ctx, q, deletions)
+	}
 	leftOut := maps.Clone(deletions)
 	for _, s := range steps {
 		delete(leftOut, s.Key)
@@ -159,6 +163,11 @@ func (p *planInput) hintOnOthers(ctx context.Context, steps, planned []*undo.Ste
 	}))
 }
 
+// records returns the resources that record the world, such as Events and Leases. They have most writes of a cluster.
+func records() []registry.Resource {
+	return slices.DeleteFunc(registry.Builtins(), func(r registry.Resource) bool { return nature.OfResource(r.Group, r.Plural) != nature.Record })
+}
+
 // other is a deletion near the incident.
 type other struct {
 	versions.Version
@@ -168,6 +177,24 @@ type other struct {
 	isSkipped bool
 }
 
+// dropControlled removes the deletions of objects that had a controller. A busy cluster deletes Pods all the time, and
+// their content need not be read.
+func (p *planInput) dropControlled(ctx context.Context, q versions.Query, deletions map[string]versions.Version) error {
+	if len(deletions) == 0 {
+		return nil
+	}
+	q.Keys = slices.Sorted(maps.Keys(deletions))
+	q.Detail = versions.Links
+	_, err := p.Source.Read(ctx, q, func(v versions.Version) error {
+		o, err := manifest.Metadata(v.Value)
+		if err == nil && v.Next == deletions[v.Key].Revision && metav1.GetControllerOfNoCopy(o) != nil {
+			delete(deletions, v.Key)
+		}
+		return nil
+	})
+	return err
+}
+
 // readOthers reads the last version of each deleted object, and the revision at which Kubernetes or Helm marked it.
 func (p *planInput) readOthers(ctx context.Context, q versions.Query, deletions map[string]versions.Version) ([]*other, error) {
 	others := map[string]*other{}
@@ -175,6 +202,9 @@ func (p *planInput) readOthers(ctx context.Context, q versions.Query, deletions 
 		others[key] = &other{Version: v, began: v.Revision}
 	}
 	marks := map[written]int64{} // by the creation of the object
+	q.Keys = slices.Sorted(maps.Keys(deletions))
+	q.Detail = versions.Whole
+	q.Masked = true
 	_, err := p.Source.Read(ctx, q, func(v versions.Version) error {
 		o := others[v.Key]
 		if o == nil || v.Deleted {

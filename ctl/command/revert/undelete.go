@@ -123,7 +123,7 @@ func (u *undelete) run(ctx context.Context, args []string) error {
 		return err
 	}
 	u.tellLeftOut(ctx, w, open)
-	return errors.Join(err, w.incomplete, u.nothing(w))
+	return errors.Join(err, w.incomplete, u.nothing(ctx, w))
 }
 
 // createOrPrint creates the objects, or prints them.
@@ -144,6 +144,10 @@ func (u *undelete) createOrPrint(ctx context.Context, w *work) error {
 		return nil // the caller names the arguments
 	case isNarrowed:
 		return errors.New("no deleted object matches the filters. Check --until, -l and --exclude")
+	}
+	others := versions.Query{Selection: versions.Selection{Prefix: u.Prefix, Except: records()}, Since: w.since}
+	if hint := u.HintOnDeletions(ctx, others); hint != "" {
+		return fmt.Errorf("nothing was deleted in namespace %q since %s%s", u.Namespace, u.since, hint)
 	}
 	return fmt.Errorf("nothing was deleted since %s", u.since)
 }
@@ -172,20 +176,26 @@ func (u *undelete) print(ctx context.Context, w *work) error {
 }
 
 // nothing returns the error for the arguments that have no deleted object.
-func (u *undelete) nothing(w *work) error {
+func (u *undelete) nothing(ctx context.Context, w *work) error {
 	var errs []error
 	for _, r := range w.references {
 		isOptionalType := r.Name == "" && len(w.Steps) > 0 // as in "deploy,svc"
 		if slices.Contains(w.Unmatched, targetOf(r)) && !isOptionalType {
-			errs = append(errs, errors.New(u.whyNothing(w, r)))
+			errs = append(errs, errors.New(u.whyNothing(ctx, w, r)))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (u *undelete) whyNothing(w *work, r history.Reference) string {
+func (u *undelete) whyNothing(ctx context.Context, w *work, r history.Reference) string {
 	where := u.Where(r)
-	gap := slices.IndexFunc(w.gaps, func(res *queryResult) bool { return *res.Resource == r.Resource && res.Name == r.Name })
+	gap := slices.IndexFunc(w.gaps, func(res *queryResult) bool { return res.Has(r.Group, r.Plural) && res.Name == r.Name })
+	if hint := u.hintOnNamespace(ctx, w, r); hint != "" {
+		if gap >= 0 {
+			where += fmt.Sprint(" since the history began at revision ", w.gaps[gap].Named)
+		}
+		return fmt.Sprintf("no deletion of %s was found%s%s", r, where, hint)
+	}
 	switch {
 	case u.until != "":
 		return fmt.Sprintf("no deletion of %s was found%s in the period up to %s", r, where, u.until)
@@ -204,6 +214,17 @@ func (u *undelete) whyNothing(w *work, r history.Reference) string {
 	}
 	return fmt.Sprintf("no deletion of %s was found%s. If it was deleted before the history began, %s",
 		r, where, w.objects.Backups.Advice())
+}
+
+// hintOnNamespace returns the end of a message that names the other namespaces in which an argument matches, or "".
+func (u *undelete) hintOnNamespace(ctx context.Context, w *work, r history.Reference) string {
+	switch {
+	case !r.Namespaced:
+		return ""
+	case w.assumesAll():
+		return u.HintOnNamespaces(ctx, r)
+	}
+	return u.HintOnDeletions(ctx, versions.Query{Selection: u.Selection(r), Since: w.since, Until: w.until})
 }
 
 // nothingPrinted says why there is no manifest, although objects were deleted.

@@ -73,16 +73,16 @@ func (p *past) each(ctx context.Context, w walk, fn func(v versions.Version, mor
 // after returns the first key after a key.
 func after(key string) string { return key + "\x00" }
 
-// pageID is a query that can be compared. Its resource is beside it.
+// pageID is a query that can be compared.
 type pageID struct {
-	versions.PageQuery
-	resource registry.Resource
+	resource              registry.Resource
+	namespace, name, from string
+	at                    versions.Moment
+	limit                 int
 }
 
 func idOf(q versions.PageQuery) pageID {
-	id := pageID{q, *q.Resource}
-	id.Resource = nil
-	return id
+	return pageID{resource: *q.Resource, namespace: q.Namespace, name: q.Name, from: q.From, at: q.At, limit: q.Limit}
 }
 
 // readAhead reads a page while the one before it is sent. A page of a revision is the same for each user.

@@ -1,0 +1,97 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package revert
+
+import (
+	"context"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"keelson.io/keelson/ctl/versions"
+	"keelson.io/keelson/registry/object/manifest"
+)
+
+// An object's dependents may be anywhere in its namespace, or in the whole cluster. Much else may have been deleted
+// there since. This file tells the dependents from the rest by their owner references, so that the rest is not read.
+
+// links is what a search has found out about the objects that have had one key.
+type links struct {
+	uids, owners         []types.UID
+	isDeleted, isPending bool
+	// isUnreadable says that a version is encrypted, or that its content is lost. Such an object may have any owner.
+	isUnreadable bool
+	// isLinked says that a chain of owner references connects the object with one in the plan.
+	isLinked  bool
+	isFetched bool
+}
+
+func (l *links) add(v versions.Version) {
+	if v.Deleted {
+		l.isDeleted = true
+		return
+	}
+	o, err := manifest.Metadata(v.Value)
+	if err != nil {
+		l.isUnreadable = true
+		return
+	}
+	l.isPending = l.isPending || (v.Next == 0 && o.DeletionTimestamp != nil)
+	l.uids = withUID(l.uids, o.UID)
+	for _, owner := range o.OwnerReferences {
+		l.owners = withUID(l.owners, owner.UID)
+	}
+}
+
+func withUID(all []types.UID, uid types.UID) []types.UID {
+	if uid == "" || slices.Contains(all, uid) {
+		return all
+	}
+	return append(all, uid)
+}
+
+// fetchLinked adds those found objects that may be dependents or owners of the objects that were read. Pending
+// deletions are only related to the plan.
+func (p *planInput) fetchLinked(ctx context.Context, results []*queryResult) error {
+	p.markLinked(results)
+	for _, res := range results {
+		if err := p.fetch(ctx, res, func(l *links) bool { return l.isLinked || l.isUnreadable }); err != nil {
+			return err
+		}
+		pending := res.keys(func(l *links) bool { return l.isPending && !l.isFetched })
+		if err := p.readKeys(ctx, p.Source, res.Selection, pending); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// markLinked follows the owner references of the objects that were read, in both directions.
+func (p *planInput) markLinked(results []*queryResult) {
+	neighbours := map[types.UID][]*links{}
+	var queue []types.UID
+	for _, res := range results {
+		for key, l := range res.found {
+			uids := slices.Concat(l.uids, l.owners)
+			for _, uid := range uids {
+				neighbours[uid] = append(neighbours[uid], l)
+			}
+			if p.objects.Histories[key] != nil {
+				queue = append(queue, uids...)
+			}
+		}
+	}
+	for _, h := range p.objects.Histories { // some are outside of the searches, or only in a backup
+		for _, v := range h.Versions {
+			queue = append(queue, v.UID())
+		}
+	}
+	for i := 0; i < len(queue); i++ {
+		for _, l := range neighbours[queue[i]] {
+			l.isLinked = true
+			queue = append(append(queue, l.uids...), l.owners...)
+		}
+		delete(neighbours, queue[i])
+	}
+}
