@@ -14,7 +14,11 @@ func cleanPod(o *unstructured.Unstructured) {
 	spec, _ := o.Object["spec"].(map[string]any)
 	delete(spec, "ephemeralContainers")
 	// The scheduler and admission leave no managed fields. Admission refuses other values than it would set today.
-	for _, field := range []string{"nodeName", "priority", "overhead"} {
+	added := []string{"nodeName", "priority", "overhead"}
+	if len(managedFields(o)) > 0 { // otherwise nothing tells a default class from one that the author has chosen
+		added = append(added, "priorityClassName", "preemptionPolicy")
+	}
+	for _, field := range added {
 		if !slices.ContainsFunc(managedFields(o), func(e map[string]any) bool {
 			_, written, _ := unstructured.NestedFieldNoCopy(e, "fieldsV1", "f:spec", "f:"+field)
 			return written
