@@ -105,6 +105,8 @@ type difference struct {
 	// declared are the changed fields that go back. kept are those that a program keeps up to date, and renewed the
 	// part of them that are its keys.
 	declared, kept, renewed fields.Set
+	// scaled is set if the replicas are among the kept fields.
+	scaled *scaling
 }
 
 // compare finds the changed fields of an object.
@@ -120,8 +122,15 @@ func (p *planner) compare(h *KeyHistory, old, now *unstructured.Unstructured) di
 	if h.Is(Secrets, ConfigMaps) && !p.wants(h) && !isListed {
 		d.renewed = all.Where(func(path fields.Path) bool { return isRenewed(h.Object.Resource, was, is, path) })
 	}
+	replicas := p.replicasOf(h)
+	if replicas != nil && all.Touches(replicas) {
+		d.scaled = p.scalingOf(h, old, now)
+	}
 	isKept := func(path fields.Path) bool {
-		return isKeptByController(now, is, path) || isFixedAddress(old, now, path) || d.renewed.Touches(path)
+		if slices.Equal(path, replicas) {
+			return d.scaled != nil
+		}
+		return isKeptByController(is, path) || isFixedAddress(old, now, path) || d.renewed.Touches(path)
 	}
 	d.kept = all.Where(isKept)
 	d.declared = all.Where(func(path fields.Path) bool { return !isKept(path) })
@@ -155,33 +164,18 @@ func isRenewed(resource string, was, is []fields.Entry, path fields.Path) bool {
 	return len(owners) > 0 && !slices.ContainsFunc(owners, isOtherWriter)
 }
 
-var replicas = fields.Path{"f:spec", "f:replicas"}
-
 // isKeptByController says whether a field of a declared object is kept up to date by a controller. Its old value would
 // be wrong today. entries are those of the object.
-func isKeptByController(now *unstructured.Unstructured, entries []fields.Entry, path fields.Path) bool {
+func isKeptByController(entries []fields.Entry, path fields.Path) bool {
 	owners := fields.Owners(entries, path)
-	if slices.Equal(path, replicas) {
-		return isAutoscaled(now, owners)
-	}
 	// A certificate is renewed, and a finalizer guards something outside the cluster.
 	isFinalizer := len(path) > 1 && path[0] == "f:metadata" && path[1] == "f:finalizers"
 	isForPrograms := path[len(path)-1] == "f:caBundle" || isFinalizer
 	keeps := func(e fields.Entry) bool {
 		isPrograms := isForPrograms && !nature.IsKnownTool(e.Manager) // an injector may use server-side apply, too
-		return e.Subresource == "status" || nature.IsKubernetes(e.Manager) || isPrograms
+		return e.Subresource == "status" || isScaler(e) || nature.IsKubernetes(e.Manager) || isPrograms
 	}
 	return len(owners) > 0 && !slices.ContainsFunc(owners, func(e fields.Entry) bool { return !keeps(e) })
-}
-
-// isAutoscaled says whether an autoscaler has set the replicas. Kubernetes records no manager for a write to the scale
-// of an object that was applied without replicas. An autoscaler that scales to zero also scales up again.
-func isAutoscaled(now *unstructured.Unstructured, owners []fields.Entry) bool {
-	n, _, _ := unstructured.NestedInt64(now.Object, "spec", "replicas")
-	if n == 0 || len(now.GetManagedFields()) == 0 {
-		return false
-	}
-	return !slices.ContainsFunc(owners, func(e fields.Entry) bool { return e.Subresource != "scale" || isByPerson(e) })
 }
 
 func isByPerson(e fields.Entry) bool { return nature.IsPerson(e.Manager, e.Operation) }

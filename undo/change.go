@@ -49,7 +49,7 @@ func (p *planner) planChanges() {
 // planChange returns the step of an object, or nil if there is nothing to say.
 func (p *planner) planChange(h *KeyHistory) *Step {
 	if h.Until != 0 && !p.wasChangedInPeriod(h) {
-		return nil
+		return p.planKeptFields(h)
 	}
 	s := &Step{KeyHistory: h, objects: p.Objects, Action: Revert, First: h.after(h.Then), Asked: p.wants(h)}
 	c, err := p.findTarget(s)
@@ -87,6 +87,7 @@ func (p *planner) planChange(h *KeyHistory) *Step {
 			again, err := p.findTarget(&Step{KeyHistory: h, objects: p.Objects, Action: Revert})
 			return again.target, err
 		}
+		p.orderChange(c)
 		p.guardOldKey(c)
 	}
 	return s
@@ -135,18 +136,7 @@ func (p *planner) putBack(c *change, then *Version) error {
 		return err
 	}
 	differ := p.compare(c.KeyHistory, old, c.now)
-	if differ.kept.Touches(replicas) {
-		count, _, _ := unstructured.NestedInt64(differ.was, "spec", "replicas")
-		c.Note(fmt.Sprintf("an autoscaler seems to set its replicas, so they are not reverted (the old value was %d)", count))
-	}
-	if len(differ.renewed) > 0 {
-		c.Note(fmt.Sprintf("a program renews %s, so that data is not reverted. To revert it, pass --include %s",
-			differ.renewed.Names(), c.Name()))
-	}
-	if unsure := differ.keptOnAGuess(c.now); len(unsure) > 0 {
-		c.Note(fmt.Sprintf("a program seems to keep %s up to date, so that is not reverted. "+
-			"If the program is a deployment tool, revert the value with kubectl", unsure.Names()))
-	}
+	p.noteKeptFields(c, differ)
 	if c.Is(PVCs) {
 		NoteVolume(c.Step, old, c.now)
 	}
@@ -157,6 +147,39 @@ func (p *planner) putBack(c *change, then *Version) error {
 		c.Note(origin(then))
 	}
 	return nil
+}
+
+// noteKeptFields names the changed fields that are not reverted, although somebody may expect that.
+func (p *planner) noteKeptFields(c *change, differ difference) {
+	p.noteScaling(c.Step, differ.scaled)
+	if len(differ.renewed) > 0 {
+		c.Note(fmt.Sprintf("a program renews %s, so that data is not reverted. To revert it, pass --include %s",
+			differ.renewed.Names(), c.Name()))
+	}
+	if unsure := differ.keptOnAGuess(c.now); len(unsure) > 0 {
+		c.Note(fmt.Sprintf("a program seems to keep %s up to date, so that is not reverted. "+
+			"If the program is a deployment tool, revert the value with kubectl", unsure.Names()))
+	}
+}
+
+// planKeptFields returns the step of an object of which only such fields have changed before --until, or nil.
+func (p *planner) planKeptFields(h *KeyHistory) *Step {
+	then, until := h.at(h.Then), h.at(h.Until)
+	if then == until {
+		return nil
+	}
+	old, errOld := p.Load(h, then)
+	last, errLast := p.Load(h, until)
+	if cmp.Or(errOld, errLast) != nil { // wasChangedInPeriod has read both
+		return nil
+	}
+	s := &Step{KeyHistory: h, objects: p.Objects, Action: Revert, First: h.after(h.Then), Outcome: Outcome{Result: LeftOut}}
+	c := &change{Step: s, now: last, nature: h.natureOf(until)}
+	p.noteKeptFields(c, p.compare(h, old, last))
+	if s.Reason == "" || p.whyNotChanged(c) != (skip{}) {
+		return nil
+	}
+	return s
 }
 
 // dropLostOwners keeps only those of the references that come back whose owners exist, or come back too. The garbage
@@ -234,8 +257,7 @@ func (p *planner) guardConflicts() {
 		delete(now.Object, "metadata")
 		eachText(now.Object, func(text string) {
 			for _, s := range prunes[text] {
-				isInReach := slices.Contains([]string{"", s.Object.Namespace}, user.Object.Namespace) || s.Object.Namespace == ""
-				if isInReach && s.IsOpen() {
+				if user.isInReachOf(s.KeyHistory) && s.IsOpen() {
 					s.leaveOut(skip{reason: fmt.Sprintf("conflict: not deleted, because %s is not reverted and still refers to this name",
 						user.Name()), conflict: true})
 				}

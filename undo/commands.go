@@ -85,13 +85,32 @@ func (c *Commands) FromSnapshot(typed []string) string {
 	return line(typed, c.UndoFlags, c.ClusterFlags, slices.DeleteFunc(slices.Clone(c.SourceFlags), isWAL), c.ConnectionFlags)
 }
 
+// Again returns the typed command, with its flags for the period and the mode.
+func (c *Commands) Again(s Scope, period, mode []string) string {
+	return c.undo(s, line(mode), period...)
+}
+
+// TargetsFlag returns a flag with a list of objects or types, or nothing for an empty list.
+func TargetsFlag(name string, targets []Target) []string {
+	var values []string
+	for _, t := range targets {
+		if !slices.Contains(values, t.String()) {
+			values = append(values, t.String())
+		}
+	}
+	if len(values) == 0 {
+		return nil
+	}
+	return []string{"--" + name, cmdline.Quote(strings.Join(values, ","))}
+}
+
 // undo returns undelete or revert for a scope.
 func (c *Commands) undo(s Scope, mode string, period ...string) string {
 	name := "undelete"
 	if s.Reverts {
 		name = "revert"
 	}
-	return line([]string{c.command(name)}, s.words(period), []string{mode}, c.UndoFlags, c.ClusterFlags, c.SourceFlags, c.ConnectionFlags)
+	return line([]string{c.command(name)}, s.words(period), strings.Fields(mode), c.UndoFlags, c.ClusterFlags, c.SourceFlags, c.ConnectionFlags)
 }
 
 // words returns the arguments of a scope, without its exclusions.
@@ -118,6 +137,8 @@ func (s *Scope) words(period []string) (words []string) {
 	for _, t := range s.Include {
 		words = append(words, "--include", cmdline.Quote(t.String()))
 	}
+	words = append(words, TargetsFlag("restore-status", s.RestoreStatus)...)
+	words = append(words, TargetsFlag("without-status", s.WithoutStatus)...)
 	addIf(s.Manager != "", "--by", cmdline.Quote(s.Manager))
 	addIf(s.Unknown, "--include-unknown")
 	addIf(s.Prunes, "--prune")

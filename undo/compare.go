@@ -89,7 +89,7 @@ func ByHand(some fields.Set, live *unstructured.Unstructured) fields.Set {
 // NotKept returns those of some fields that no controller keeps up to date.
 func NotKept(some fields.Set, live *unstructured.Unstructured) fields.Set {
 	entries := fields.Entries(live)
-	return some.Where(func(path fields.Path) bool { return !isKeptByController(live, entries, path) })
+	return some.Where(func(path fields.Path) bool { return !isKeptByController(entries, path) })
 }
 
 // NoteVolume says so if a PVC is not bound to the volume that has its old data. That can't be changed.

@@ -38,6 +38,8 @@ type creation struct {
 	reason manifest.Reason
 	// later names the declared fields that were changed between the point in time and the deletion.
 	later string
+	// scaled is set if the replicas are the last ones, and not those of the point in time.
+	scaled *scaling
 }
 
 // planCreations adds the steps of the deleted objects, in the order in which they are created.
@@ -108,15 +110,12 @@ func (p *planner) planNeeded(d *deletion) {
 	}
 }
 
-// stagesPerOrder leaves room for the generations of owners in one order.
-const stagesPerOrder = 1000
-
 func (p *planner) decideCreation(d *deletion) {
 	s := p.creations[d.KeyHistory]
 	s.First = d.start()
 	s.End = d.end
 	s.Asked = p.isAskedFor(d)
-	s.Stage = manifest.Order(d.Object.Group, d.Object.Resource) * stagesPerOrder
+	s.Stage = p.stageOf(d.KeyHistory)
 	c := &creation{deletion: d, step: s}
 	p.chooseVersion(c)
 	if c.object != nil {
@@ -212,6 +211,7 @@ func (p *planner) chooseVersion(c *creation) {
 	differ := p.compare(c.KeyHistory, c.object, final)
 	// Only the last version of a PVC that was bound since leads to its data.
 	wasBoundSince := c.Is(PVCs) && Text(c.object, "spec", "volumeName") != Text(final, "spec", "volumeName")
+	c.scaled = differ.scaled
 	isSame := len(differ.declared) == 0 && then.known == then.wanted
 	if isSame || wasBoundSince {
 		c.choice = last
@@ -221,7 +221,8 @@ func (p *planner) chooseVersion(c *creation) {
 	}
 	c.later = differ.declared.Names()
 	s.isEarlier = true
-	if len(differ.kept) > 0 && c.object.GetAPIVersion() == final.GetAPIVersion() {
+	hasKeptFields := len(differ.kept) > 0 || c.IsCustom()
+	if hasKeptFields && c.object.GetAPIVersion() == final.GetAPIVersion() {
 		s.wanted = func() (*unstructured.Unstructured, error) { return p.withKeptFields(s, last.known) }
 	}
 }
@@ -238,6 +239,9 @@ func (p *planner) withKeptFields(s *Step, later *Version) (*unstructured.Unstruc
 	}
 	differ := p.compare(s.KeyHistory, old, final)
 	old.Object = differ.shape.Restore(old.Object, final.Object, differ.kept)
+	if status, has := final.Object["status"]; has && s.IsCustom() { // an operator may have finished a step since
+		old.Object["status"] = status
+	}
 	return old, nil
 }
 
@@ -260,6 +264,9 @@ func (p *planner) noteVersion(c *creation) {
 	if isOlder || isLater {
 		s.Trouble = true
 		s.Unmet = true
+	}
+	if !c.existsAgain() {
+		p.noteScaling(s, c.scaled)
 	}
 	if c.later != "" && !p.Reverts {
 		s.Note("as it was at the point in time, without the later changes to " + c.later)
@@ -285,13 +292,11 @@ func (p *planner) orderByOwners(c *creation) {
 		if owner == nil {
 			continue
 		}
-		if s.Owners == nil {
-			s.Owners = map[types.UID]*Step{}
-		}
-		s.Owners[ref.UID] = owner
+		s.addOwner(ref.UID, owner)
 		switch {
 		case p.carriesRollout(c, owner):
 			s.Stage = min(s.Stage, owner.Stage-1)
+		case p.precedesWorkloads(c.KeyHistory) && !owner.IsCustom(): // it gets the reference afterwards
 		case !p.Manifests && !comesFirst(c):
 			s.Stage = max(s.Stage, owner.Stage+1)
 		}

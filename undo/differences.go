@@ -38,7 +38,7 @@ var differenceKinds = []struct {
 }{
 	{LostStatus, "status", "the status is not restored for %s. A controller may therefore repeat an initial step, " +
 		"such as loading a backup, running a Job's Pods or allocating a load balancer. " +
-		"If that could do harm, stop the controller first (see docs/objects.md#what-is-not-as-it-was)"},
+		"If that could do harm, see docs/objects.md#what-is-not-as-it-was"},
 	{VoidTokens, "tokens", "the old tokens remain invalid for %s. Restart the Pods that still use them, " +
 		"and issue new tokens to clients outside the cluster"},
 	{OldUID, "uid", "restored objects get new UIDs, but a field of %s still contains an old UID. " +
@@ -103,7 +103,7 @@ func (p *planner) findDifferencesOfCreations() {
 		}
 		kind := metav1.TypeMeta{APIVersion: old.GetAPIVersion(), Kind: old.GetKind()}
 		if _, known := keepsStatus[kind]; !known {
-			keepsStatus[kind] = s.IsCustom() && HasPlainStatus(p.crdOf(s), old)
+			keepsStatus[kind] = s.IsCustom() && HasPlainStatus(p.crdOf(s.KeyHistory), old)
 		}
 		isTaken := func(address string) bool { return holders[address] != "" && holders[address] != s.Key }
 		// The base may be a later version than that of the point in time, if they differ only in unknown fields.
@@ -163,13 +163,15 @@ func hasProgress(h *KeyHistory, o *unstructured.Unstructured) bool {
 	return (h.IsCustom() || h.Is("jobs.batch")) && !isEmpty(o.Object["status"])
 }
 
-// crdOf returns the CRD that a custom resource is created with, or nil if it is not known.
-func (p *planner) crdOf(s *Step) *unstructured.Unstructured {
-	name := CRDs + "/" + s.Resource()
+// crdOf returns the CRD of a custom resource: the existing one, or else a deleted one. It is nil if neither is
+// known.
+func (p *planner) crdOf(h *KeyHistory) *unstructured.Unstructured {
+	name := CRDs + "/" + h.Resource()
 	crd, _ := p.existing.load(name)
 	if all := p.byName[name]; crd == nil && len(all) > 0 {
-		if step := p.creations[all[0].KeyHistory]; step != nil && step.IsOpen() {
-			crd, _ = step.Wanted()
+		d := cmp.Or(p.selected[all[0].KeyHistory], all[len(all)-1])
+		if then, _ := p.choices(d); then.known != nil {
+			crd, _ = p.Load(d.KeyHistory, then.known)
 		}
 	}
 	return crd
@@ -188,7 +190,7 @@ func HasPlainStatus(crd, o *unstructured.Unstructured) bool {
 // in its Pods, which have gone with it.
 func (p *planner) hasTokens(s *Step, old *unstructured.Unstructured) bool {
 	if s.Is(Secrets) {
-		return Text(old, "type") == "kubernetes.io/service-account-token"
+		return Text(old, "type") == accountToken
 	}
 	wentWithPods := s.Object.Name == "default" && p.selected[s.KeyHistory].isCascaded()
 	return s.Is("serviceaccounts") && !wentWithPods

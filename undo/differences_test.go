@@ -43,7 +43,7 @@ func TestDifferences(t *testing.T) {
 		"web: status":     {"put svc/web {status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}}", "point", "del svc/web"},
 		"default: tokens": {"put sa/default", "point", "del sa/default"},
 		"ci: tokens":      {"put ns/shop", "put sa/ci", "point", "mark ns/shop", "del sa/ci ns/shop"},
-		"old: tokens":     {"put secret/old {type: kubernetes.io/service-account-token}", "point", "del secret/old"},
+		"old: tokens":     {"put ns/shop", "put secret/old {type: " + accountToken + "}", "point", "mark ns/shop", "del secret/old ns/shop"},
 		"a: uid":          {"put pool/p", "put cm/a {metadata: {labels: {pool: uid-1}}}", "put cm/b owner=pool/p", "point", "del pool/p cm/a cm/b"},
 		"web: address":    {service, "point", "del svc/web", strings.Replace(service, "web", "other", 1)},
 	} {

@@ -10,7 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
 	"keelson.io/keelson/internal/cmdline"
+	"keelson.io/keelson/undo/nature"
 )
 
 // Helm keeps each revision of a release in a Secret or a ConfigMap, whose labels have its status.
@@ -40,6 +43,19 @@ func (p *planner) release(h *KeyHistory, v *Version) (name string, isDeployed bo
 		return "", false
 	}
 	return h.Object.Namespace + "/" + labels["name"], labels["status"] == "deployed"
+}
+
+// wentWithRelease says whether Helm was uninstalling the release of an object when that was deleted.
+func (p *planner) wentWithRelease(d *deletion, o *unstructured.Unstructured) bool {
+	namespace, name := nature.HelmRelease(o)
+	return name != "" && slices.ContainsFunc(p.histories, func(h *KeyHistory) bool {
+		isRecord := h.Object.Namespace == namespace && strings.HasPrefix(h.Object.Name, "sh.helm.release.v1."+name+".v")
+		if !isRecord {
+			return false
+		}
+		labels := p.recordLabels(h, h.at(d.start().Revision))
+		return labels["name"] == name && labels["status"] == "uninstalling"
+	})
 }
 
 // Helm marks its record before it touches an object, so "just before the damage" lies inside its operation. With that

@@ -37,11 +37,13 @@ type replay struct {
 	undo     fields.Undo
 	// unknown describes the removals of fields that have no manager, and stay.
 	unknown []string
+	// scaled has the replicas if a write without a manager has set them. That write stays, too.
+	scaled fields.Set
 }
 
 // undoWrites sets the target to the object without the writes of the manager.
 func (p *planner) undoWrites(c *change) error {
-	r := &replay{planner: p, change: c, versions: c.present()}
+	r := &replay{planner: p, change: c, versions: c.present(), scaled: fields.Set{}}
 	if slices.ContainsFunc(r.versions, func(v *Version) bool { return v.Withheld }) {
 		c.Note(`the history has only the times of its writes, not their content. If a backup contains the old version, use "revert --to"`)
 		c.Unmet = slices.ContainsFunc(fields.Entries(c.now), func(e fields.Entry) bool { return e.Manager == p.Manager })
@@ -121,6 +123,9 @@ func (r *replay) add(w write, after map[string]any) error {
 	var removed fields.Set
 	if w.manager == "" && r.isBeforeUntil(w) {
 		removed = r.undo.Shape.Removed(after, w.changed)
+		if replicas := r.replicasOf(r.change.KeyHistory); replicas != nil && w.changed.Touches(replicas) && !removed.Touches(replicas) {
+			r.scaled.Add(replicas)
+		}
 	}
 	if len(removed) > 0 && r.Unknown {
 		undo(removed)
@@ -147,6 +152,9 @@ func (r *replay) finish() error {
 		const few = 3
 		c.Note(fmt.Sprintf("no manager is known for the removal of %s. To undo that too, pass --include-unknown",
 			strings.Join(r.unknown[:min(len(r.unknown), few)], ", ")))
+	}
+	if len(r.scaled) > 0 {
+		c.Note(fmt.Sprintf(`no manager is known for a change of %s, so that change stays. To undo it, use "revert --to"`, r.scaled.Names()))
 	}
 	if changed := r.undo.Shape.Changed(after, before); len(changed) > 0 {
 		c.Changes = changed.All()

@@ -155,7 +155,7 @@ func PresentNeeds(objects *Objects, scope Scope) Present {
 	needs := Present{Disks: len(changed) > 0, Areas: map[Area]bool{}, Converted: map[*KeyHistory]*Version{}}
 	needs.Records = p.recordsWithEarlierMarks()
 	var firsts []*Version
-	mayStart := false
+	var mayStart, hasStatus, hasPVC bool
 	containers := map[string]bool{}
 	for _, d := range p.selected {
 		needs.Deleted = append(needs.Deleted, d.KeyHistory)
@@ -171,12 +171,25 @@ func PresentNeeds(objects *Objects, scope Scope) Present {
 		if d.IsCustom() {
 			needs.Objects = append(needs.Objects, Reference{Kind: CRDKind.GroupKind(), Name: d.Resource()})
 		}
+		p.askForAutoscalers(needs.Areas, d.KeyHistory)
+		if p.hadStatus(d) {
+			needs.Areas[Area{Namespace: d.Object.Namespace, Resource: PVCs}] = true
+			hasStatus = true
+		}
+		hasPVC = hasPVC || d.Is(PVCs)
 		isHeldPVC := d.Is(PVCs) && d.IsPending()
 		needs.Disks = needs.Disks || d.Is(StatefulSets) || isHeldPVC
 		mayStart = mayStart || d.mayStartProgram()
 		firsts = append(firsts, d.start())
 	}
+	if hasStatus && hasPVC {
+		needs.Areas[Area{Resource: PVs}] = true
+	}
 	for _, h := range changed {
+		p.askForAutoscalers(needs.Areas, h)
+		if h.Is(clusterRoles) {
+			needs.Areas[Area{Resource: clusterRoles}] = true
+		}
 		mayStart = mayStart || h.mayStartProgram()
 		firsts = append(firsts, h.after(h.Then))
 		needs.Objects = append(needs.Objects, p.formerOwners(h)...)
@@ -186,11 +199,11 @@ func PresentNeeds(objects *Objects, scope Scope) Present {
 		if h.Is(Secrets) && p.certificateOf(h) != "" {
 			needs.Areas[Area{Namespace: h.Object.Namespace, Resource: certificateRequests}] = true
 		}
-		if !h.hasNewAPIVersion() {
-			continue
-		}
 		if h.IsCustom() {
 			needs.Objects = append(needs.Objects, Reference{Kind: CRDKind.GroupKind(), Name: h.Resource()})
+		}
+		if !h.hasNewAPIVersion() {
+			continue
 		}
 		then := h.at(h.Then)
 		hadOtherVersion := then != nil && then.readable && then.kind != h.Last().kind
@@ -202,6 +215,24 @@ func PresentNeeds(objects *Objects, scope Scope) Present {
 		needs.Incident = slices.MinFunc(firsts, func(a, b *Version) int { return cmp.Compare(a.Revision, b.Revision) })
 	}
 	return needs
+}
+
+// askForAutoscalers adds their area if an object may have been scaled since the point in time.
+func (p *planner) askForAutoscalers(areas map[Area]bool, h *KeyHistory) {
+	isWrite := func(v *Version) bool { return v.Revision > h.Then && !v.Deleted }
+	if !p.HasPoint || !h.mayBeScaled() || !slices.ContainsFunc(h.Versions, isWrite) {
+		return
+	}
+	area := Area{Namespace: h.Object.Namespace, Resource: autoscalers}
+	if p.Namespace == "" { // one read is quicker than one for each namespace
+		area.Namespace = ""
+	}
+	areas[area] = true
+}
+
+// hasRead says whether the plan knows all existing objects of a resource in a namespace, or in all.
+func (p *planner) hasRead(resource, namespace string) bool {
+	return !p.unreadable[Area{Namespace: namespace, Resource: resource}] && !p.unreadable[Area{Resource: resource}]
 }
 
 // hasNewAPIVersion says whether the storage version of an object has changed.

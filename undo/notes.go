@@ -5,7 +5,6 @@ package undo
 
 import (
 	"fmt"
-	"math"
 	"slices"
 )
 
@@ -30,12 +29,10 @@ func (p *planner) possibleDependents() (all []*deletion) {
 	if p.IsWide() {
 		return nil
 	}
-	first := int64(math.MaxInt64)
-	latest := map[string]int64{} // deletion of an owner that may have a Secret, by namespace
+	var owners []*deletion
 	for _, d := range p.selected {
-		if d.hasUID() && !d.Is(Namespaces, CRDs, Secrets, Pods) {
-			first = min(first, d.began)
-			latest[d.Object.Namespace] = max(latest[d.Object.Namespace], d.began)
+		if d.hasUID() && !d.isContainer() {
+			owners = append(owners, d)
 		}
 	}
 	for _, h := range p.histories {
@@ -44,15 +41,19 @@ func (p *planner) possibleDependents() (all []*deletion) {
 			continue
 		}
 		isUnreadable := len(d.own) > 0 && !d.hasUID()
-		if !isUnreadable {
-			continue
-		}
-		isOldEnough := d.own[0].Revision < max(latest[h.Object.Namespace], latest[""])
-		if isOldEnough && d.endsAfter(first-1) {
+		if isUnreadable && slices.ContainsFunc(owners, d.mayBelongTo) {
 			all = append(all, d)
 		}
 	}
 	return all
+}
+
+// mayBelongTo says whether the places and the revisions of two objects allow that one was deleted with the other.
+func (d *deletion) mayBelongTo(owner *deletion) bool {
+	isInReach := slices.Contains([]string{"", d.Object.Namespace}, owner.Object.Namespace)
+	wasThere := d.createdAt() < owner.began && d.endsAfter(owner.began-1)
+	mayHaveUID := d.own[len(d.own)-1].Revision > owner.createdAt()
+	return isInReach && wasThere && mayHaveUID
 }
 
 func (d *deletion) hasUID() bool {

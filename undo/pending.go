@@ -140,8 +140,7 @@ func Few(names []string) string {
 
 // mayStartProgram says whether a write of an object may let a controller work again.
 func (h *KeyHistory) mayStartProgram() bool {
-	isWorkload := h.Is(Pods, "deployments.apps", StatefulSets, "daemonsets.apps", "replicasets.apps", "jobs.batch", "cronjobs.batch")
-	return isWorkload || h.Is("rolebindings."+RBACGroup, "clusterrolebindings."+RBACGroup)
+	return h.isWorkload() || h.Is(roleBindings, clusterRoleBindings)
 }
 
 // Starts returns the steps that may let a controller work again.

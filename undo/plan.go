@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -18,6 +19,9 @@ import (
 func Make(objects *Objects, scope Scope) *Plan {
 	p := newPlanner(objects, scope)
 	p.existing = newExisting(objects)
+	maps.Copy(p.unreadable, objects.Unreadable)
+	p.replicaPaths.Clear() // the selection has not known the CRDs
+	p.findAutoscalers()
 	p.planCreations()
 	p.planChanges()
 	p.guardHelmRecords()
@@ -27,6 +31,8 @@ func Make(objects *Objects, scope Scope) *Plan {
 	p.findPending()
 	p.noteNewerRevisions()
 	p.findDifferencesOfCreations()
+	p.askAboutAccess()
+	p.askAboutStatus()
 	p.plan.Unread = p.unread()
 	p.plan.Unmatched = p.unmatched()
 	p.plan.Notes = slices.Concat(p.notesOnHeldPVCs(), p.notesOnEarlierDeletions(), p.notesOnPossibleDependents(), p.notesOnDeletions())
@@ -49,12 +55,18 @@ type planner struct {
 	// restoredUIDs has the old UIDs of the objects that come back. The steps themselves change as they are carried out.
 	restoredUIDs map[types.UID]bool
 	existing     *existing
+	// unreadable adds to Objects.Unreadable the areas with an object that can't be decoded.
+	unreadable map[Area]bool
+	// autoscaled has the name of each workload's autoscaler, and replicaPaths the results of replicasOf by resource.
+	autoscaled   map[Reference]string
+	replicaPaths sync.Map
 }
 
 func newPlanner(objects *Objects, scope Scope) *planner {
 	p := &planner{
 		Objects: objects, Scope: scope, plan: &Plan{Writers: map[string]time.Time{}},
 		histories: slices.SortedFunc(maps.Values(objects.Histories), byKey), selected: map[*KeyHistory]*deletion{}, creations: map[*KeyHistory]*Step{},
+		existing: &existing{}, unreadable: map[Area]bool{},
 	}
 	p.deletions = findDeletions(p.histories)
 	p.selectDeleted()
@@ -69,7 +81,7 @@ type Plan struct {
 	EndangeredDisks []EndangeredDisk
 	// Unread are the objects that the plan lacks only because a backup or a key was not given or has failed, or
 	// because Secrets are crowded.
-	Unread []string
+	Unread []*KeyHistory
 	// BeforeHelm is the command for an earlier point in time, if this one lies inside an operation of Helm.
 	BeforeHelm string
 	// Unmatched are the arguments that cover no deleted object.
@@ -87,13 +99,31 @@ type Plan struct {
 // A pending deletion stops every plan, because a step may start the controller that finishes it. Any other trouble
 // stops a plan that changes or deletes: the steps may need each other, as a Deployment needs its old Secret before the
 // new one can go. A plan that only creates takes nothing away, and goes on, unless a repeated command could do better:
-// see unread.go and helm.go.
+// see unread.go and helm.go. A question stops every plan, too.
 func (p *Plan) Stops() bool {
-	hasTrouble := slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Trouble })
-	mayDoHarm := hasTrouble && p.Changes()
 	isPremature := len(p.Unread) > 0 && len(p.Open()) > 0
-	return len(p.Pending()) > 0 || mayDoHarm || isPremature || p.BeforeHelm != ""
+	return len(p.Pending()) > 0 || p.IsBlocked() || isPremature || p.BeforeHelm != "" || p.HasQuestions()
 }
+
+// IsBlocked says whether the open steps may do harm without a step that can't be done.
+func (p *Plan) IsBlocked() bool {
+	hasTrouble := slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Trouble })
+	return hasTrouble && (p.Changes() || p.BreaksWorkload())
+}
+
+// HasQuestions says whether the user has yet to decide on a step. Not even --partial may write then.
+func (p *Plan) HasQuestions() bool {
+	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Question != "" })
+}
+
+// Question is what the user must decide about a step.
+type Question string
+
+// The questions: see access.go and status.go.
+const (
+	AboutAccess Question = "access"
+	AboutStatus Question = "status"
+)
 
 // Changes says whether a step is to change or delete an object that exists.
 func (p *Plan) Changes() bool {
@@ -153,10 +183,14 @@ type Step struct {
 	Asked bool
 	// Pending is set if the object is still being deleted.
 	Pending *Pending
+	// Question is set if the plan stops until the user has decided on this step.
+	Question Question
+	// RestoresStatus says that a custom resource is created with its old status.
+	RestoresStatus bool
 
-	// Stage says when the object is created. Lower ones come first.
+	// Stage says when the object is created or reverted. Lower ones come first.
 	Stage int
-	// Owners are its owners among the deleted objects, by their old UIDs.
+	// Owners are its owners among the deleted objects, by their old UIDs. A revert has only those that it regains.
 	Owners map[types.UID]*Step
 	// InnerOwners has the old UIDs in the references outside its metadata that are to be renewed. The value says that
 	// an earlier step creates the owner.

@@ -12,7 +12,8 @@ import (
 )
 
 // plans are the tests of one scenario: the steps that each command line gives, in their order. "..." stands for any
-// text, and "!" marks an object that is not as it was. A last line "stops" says that nothing is written.
+// text, "!" marks an object that is not as it was, and "?" one on which the user must decide. A last line "stops" says
+// that nothing is written.
 type plans map[string][]string
 
 func check(t *testing.T, scenario []string, want plans) {

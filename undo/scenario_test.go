@@ -31,8 +31,8 @@ import (
 //	point, until                  the point in time and the end of the incident are here
 //
 // An OBJECT is TYPE/NAME, in the namespace shop unless it ends in @NAMESPACE. A WORD is by=MANAGER for the writer,
-// applied=MANAGER for one that uses server-side apply, owner=OBJECT for a controller, or finalizer=NAME. Without a
-// writer, kubectl has created the object.
+// applied=MANAGER for one that uses server-side apply, scaled=MANAGER for one that writes the scale, owner=OBJECT for a
+// controller, or finalizer=NAME. Without a writer, kubectl has created the object. "by=" records no manager.
 type scenario struct {
 	histories   map[string]*KeyHistory
 	values      [][]byte
@@ -52,9 +52,12 @@ var scenarioTypes = map[string][3]string{
 	"rs": {"replicasets.apps", "apps/v1", "ReplicaSet"}, "sts": {StatefulSets, "apps/v1", "StatefulSet"},
 	"job": {"jobs.batch", "batch/v1", "Job"}, "cronjob": {"cronjobs.batch", "batch/v1", "CronJob"},
 	"sa": {"serviceaccounts", "v1", "ServiceAccount"}, "svc": {Services, "v1", "Service"},
-	"app":     {"applications.argoproj.io", "argoproj.io/v1alpha1", "Application"},
-	"request": {certificateRequests, "cert-manager.io/v1", "CertificateRequest"},
-	"pool":    {"pools.example.com", "example.com/v1", "Pool"}, "server": {"servers.example.com", "example.com/v1", "Server"},
+	"hpa":  {autoscalers, "autoscaling/v2", "HorizontalPodAutoscaler"},
+	"role": {roles, RBACGroup + "/v1", "Role"}, "clusterrole": {clusterRoles, RBACGroup + "/v1", "ClusterRole"},
+	"rolebinding": {roleBindings, RBACGroup + "/v1", "RoleBinding"},
+	"app":         {"applications.argoproj.io", "argoproj.io/v1alpha1", "Application"},
+	"request":     {certificateRequests, "cert-manager.io/v1", "CertificateRequest"},
+	"pool":        {"pools.example.com", "example.com/v1", "Pool"}, "server": {"servers.example.com", "example.com/v1", "Server"},
 }
 
 var scenarioBegins = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -71,7 +74,7 @@ func keyOf(object string) registry.Key {
 	short, name, _ := strings.Cut(object, "/")
 	plural, group, _ := strings.Cut(scenarioTypes[short][0], ".")
 	k := registry.Key{Prefix: "/registry", Group: group, Resource: plural, Namespace: cmp.Or(namespace, "shop"), Name: name}
-	if slices.Contains([]string{"ns", "node", "pv", "crd", "binding"}, short) {
+	if slices.Contains([]string{"ns", "node", "pv", "crd", "binding", "clusterrole"}, short) {
 		k.Namespace = ""
 	}
 	return k
@@ -134,15 +137,17 @@ func (s *scenario) put(object string, words []string, fields string) {
 		o.SetUID(types.UID(fmt.Sprint("uid-", s.revision)))
 		s.now[object] = o
 	}
-	manager := "kubectl-create"
-	operation := metav1.ManagedFieldsOperationUpdate
+	writer := metav1.ManagedFieldsEntry{Manager: "kubectl-create", Operation: metav1.ManagedFieldsOperationUpdate, FieldsV1: &metav1.FieldsV1{}}
 	for _, word := range words {
 		switch name, value, _ := strings.Cut(word, "="); name {
 		case "by":
-			manager = value
+			writer.Manager = value
 		case "applied":
-			manager = value
-			operation = metav1.ManagedFieldsOperationApply
+			writer.Manager = value
+			writer.Operation = metav1.ManagedFieldsOperationApply
+		case "scaled":
+			writer.Manager = value
+			writer.Subresource = "scale"
 		case "owner":
 			o.SetOwnerReferences([]metav1.OwnerReference{*metav1.NewControllerRef(s.now[value], s.now[value].GroupVersionKind())})
 		case "finalizer":
@@ -154,7 +159,7 @@ func (s *scenario) put(object string, words []string, fields string) {
 		panic(err)
 	}
 	merge(o.Object, changed)
-	takeFields(o, manager, operation, changed)
+	takeFields(o, writer, changed)
 	s.write(object)
 }
 
@@ -172,10 +177,11 @@ func merge(target, changed map[string]any) {
 }
 
 // takeFields gives a manager the fields of the second level that it has written, as kube-apiserver would.
-func takeFields(o *unstructured.Unstructured, manager string, operation metav1.ManagedFieldsOperationType, changed map[string]any) {
+func takeFields(o *unstructured.Unstructured, writer metav1.ManagedFieldsEntry, changed map[string]any) {
+	manager := writer.Manager
 	entries := o.GetManagedFields()
-	if !slices.ContainsFunc(entries, func(e metav1.ManagedFieldsEntry) bool { return e.Manager == manager }) {
-		entries = append(entries, metav1.ManagedFieldsEntry{Manager: manager, Operation: operation, FieldsV1: &metav1.FieldsV1{}})
+	if manager != "" && !slices.ContainsFunc(entries, func(e metav1.ManagedFieldsEntry) bool { return e.Manager == manager }) {
+		entries = append(entries, writer)
 	}
 	for _, e := range entries {
 		owned := map[string]any{}
@@ -237,6 +243,10 @@ func scopeOf(line string, scenario []string) Scope {
 			scope.Include = append(scope.Include, target(value))
 		case "--exclude":
 			scope.Exclude = append(scope.Exclude, target(value))
+		case "--restore-status":
+			scope.RestoreStatus = append(scope.RestoreStatus, target(value))
+		case "--without-status":
+			scope.WithoutStatus = append(scope.WithoutStatus, target(value))
 		case "--by":
 			scope.Manager = value
 		case "--prune":
@@ -262,6 +272,9 @@ func describe(s *Step) string {
 	}
 	if s.Unmet {
 		outcome += "!"
+	}
+	if s.Question != "" {
+		outcome += "?"
 	}
 	var text string
 	for short, t := range scenarioTypes {

@@ -45,6 +45,9 @@ type Scope struct {
 	Namespace string
 	// Include has what is wanted although it would be left out. Exclude counts more. Both hold in all namespaces.
 	Include, Exclude []Target
+	// RestoreStatus has the deleted custom resources that get their old status, and WithoutStatus those that the user
+	// accepts without it. Both hold in all namespaces.
+	RestoreStatus, WithoutStatus []Target
 	// Labels is nil for all.
 	Labels labels.Selector
 	// HasPoint says that there is a point in time. Without one, each object comes back from its last deletion.
@@ -143,12 +146,16 @@ func (p *planner) hasLabels(h *KeyHistory) bool {
 // changed returns the objects that exist, and that revert looks at.
 func (p *planner) changed() (all []*KeyHistory) {
 	for _, h := range p.histories {
-		isChanged := !h.Last().Deleted && h.at(h.Then) != h.Last()
-		if p.Reverts && isChanged && p.covers(h) && p.passes(h) {
+		if p.isChanged(h) {
 			all = append(all, h)
 		}
 	}
 	return all
+}
+
+func (p *planner) isChanged(h *KeyHistory) bool {
+	wasWritten := !h.Last().Deleted && h.at(h.Then) != h.Last()
+	return p.Reverts && wasWritten && p.covers(h) && p.passes(h)
 }
 
 // passes says whether neither -l nor --exclude takes an object out.

@@ -135,7 +135,7 @@ func TestANewKeyAfterADeletionIsNoRenewal(t *testing.T) {
 
 // TestCrowdedSecrets wants a plan to stop only if it lacks the content of a Secret.
 func TestCrowdedSecrets(t *testing.T) {
-	scenario := []string{"put cm/a", "put secret/lost", "point", "del cm/a secret/lost", "forget secret/lost"}
+	scenario := []string{"put cm/a", "put secret/lost", "point", "del secret/lost cm/a", "forget secret/lost"}
 	const lost = "failed... secret/lost: the history has only its name..."
 	check(t, scenario, plans{"undelete": {"create cm/a", lost}})
 	checkWith(t, scenario, func(o *Objects) { o.SecretsAreCrowded = true }, plans{
@@ -148,4 +148,33 @@ func TestCrowdedSecrets(t *testing.T) {
 func TestAnAdoptedSecretNeedsNoOldContent(t *testing.T) {
 	scenario := []string{"put secret/older", "point", "put pool/new", "put secret/older owner=pool/new", "forget secret/older"}
 	check(t, scenario, plans{"revert pool --prune": {"left out! pool/new: it has adopted the older secrets/older..."}})
+}
+
+func TestAnUnreadableSecretMayBelongToAnyOwner(t *testing.T) {
+	encrypt := func(objects *Objects) {
+		for _, h := range objects.Histories {
+			for i, v := range h.Versions {
+				if h.Is(Secrets) && !v.Deleted {
+					h.Versions[i] = &Version{Revision: v.Revision, Seconds: v.Seconds, Created: v.Created, Content: v.Content, NeedsKey: true}
+				}
+			}
+		}
+	}
+	for _, owner := range []string{"deploy/api", "pool/api", "pod/api", "cm/api", "clusterrole/api"} {
+		put, del, created := "put "+owner, "del "+owner, "create "+owner
+		checkWith(t, []string{put, "put secret/key", del, "wait 20s", "del secret/key"}, encrypt, plans{
+			"undelete " + owner:                           {created, "stops"},
+			"undelete " + owner + " --exclude=secret/key": {created},
+		})
+		for _, unrelated := range [][]string{
+			{put, "put secret/key", del, "wait 2m", "del secret/key"},
+			{put, "put secret/key", "del secret/key", del},
+			{"put secret/key", put, del, "del secret/key"}, // it was last written before the owner had a UID
+			{put, del, "put secret/key", "del secret/key"},
+		} {
+			checkWith(t, unrelated, encrypt, plans{"undelete " + owner: {created}})
+		}
+	}
+	checkWith(t, []string{"put deploy/api", "put secret/key@attic", "del deploy/api secret/key@attic"}, encrypt,
+		plans{"undelete deploy/api": {"create deploy/api"}})
 }

@@ -51,24 +51,34 @@ func (p *planner) lost() string {
 }
 
 // unread returns the objects that the plan lacks, and without which it must not begin.
-func (p *planner) unread() (names []string) {
+func (p *planner) unread() []*KeyHistory {
 	var lacking []*KeyHistory
 	for _, s := range p.plan.Steps {
 		if s.Trouble {
 			lacking = append(lacking, s.KeyHistory)
 		}
 	}
-	if slices.ContainsFunc(p.plan.Open(), (*Step).IsCustom) { // only an operator makes its dependents with new keys
-		for _, d := range p.possibleDependents() {
+	for _, d := range p.possibleDependents() {
+		if p.mayHaveGoneWithRestored(d) {
 			lacking = append(lacking, d.KeyHistory)
 		}
 	}
 	lossStops := p.Backups.areUnread() || p.SecretsAreCrowded
 	stops := func(v *Version) bool { return v.NeedsKey || (v.Withheld && lossStops) }
-	for _, h := range lacking {
-		if slices.ContainsFunc(h.Versions, stops) {
-			names = append(names, h.Where())
+	return slices.DeleteFunc(lacking, func(h *KeyHistory) bool { return !slices.ContainsFunc(h.Versions, stops) })
+}
+
+// mayHaveGoneWithRestored says whether an object that can't be read was deleted together with one that comes back, and
+// that may be its owner. The garbage collector follows an owner within seconds. Without times, any later deletion
+// counts.
+func (p *planner) mayHaveGoneWithRestored(d *deletion) bool {
+	isTimed := func(v *Version) bool { return v != nil && v.Seconds > 0 && !v.Assumed }
+	return slices.ContainsFunc(p.plan.Steps, func(s *Step) bool {
+		owner := p.selected[s.KeyHistory]
+		if !s.IsOpen() || s.Action != Create || owner.isContainer() || !d.mayBelongTo(owner) {
+			return false
 		}
-	}
-	return names
+		isLater := isTimed(d.end) && isTimed(s.End) && d.end.Seconds > s.End.Seconds+int64(Nearby.Seconds())
+		return !isLater
+	})
 }

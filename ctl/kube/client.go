@@ -125,6 +125,11 @@ func (c *Client) PatchStatus(ctx context.Context, r Resource, o *unstructured.Un
 	return err
 }
 
+// UpdateStatus replaces the status of an object, if it still has the resource version of o.
+func (c *Client) UpdateStatus(ctx context.Context, r Resource, o *unstructured.Unstructured, manager string) (*unstructured.Unstructured, error) {
+	return c.in(r, o.GetNamespace()).UpdateStatus(ctx, o, metav1.UpdateOptions{DryRun: c.dryRun, FieldManager: manager})
+}
+
 // Delete deletes an object, unless another one has taken its name.
 func (c *Client) Delete(ctx context.Context, r Resource, o *unstructured.Unstructured) error {
 	uid := o.GetUID()

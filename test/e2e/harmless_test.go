@@ -187,7 +187,7 @@ func revertKeptFields(o operator) {
 	o.kubectl(`patch deploy/auto -n kept --field-manager=operator --type=merge -p {"metadata":{"finalizers":["example.com/balancer"]}}`)
 	o.kubectl("scale deploy/manual -n kept --replicas=3")
 	o.kubectl("set image deploy/auto ds/agent -n kept c=i:2")
-	o.keelsonctl("revert -n kept --apply --to "+then, 0, "an autoscaler seems to set its replicas")
+	o.keelsonctl("revert -n kept --apply --to "+then, 0, "spec.replicas is not reverted to 1, because autoscaler scales it")
 	o.has("deploy,ds -n kept", "{.items[*].spec.replicas},{..image},{..finalizers[*]}", "3 1,i:1 i:1 i:1,example.com/balancer")
 }
 

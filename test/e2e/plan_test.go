@@ -36,7 +36,8 @@ func TestUndoPlan(t *testing.T) {
 	t.Run("all", func(t *testing.T) {
 		for name, test := range map[string]func(operator){
 			"order": planOrder, "policy": planWithPolicy, "dead webhook": planWithDeadWebhook, "null": planWithNull, "until": planUntil,
-			"conversion": planWithConversion, "lost volume": planWithLostVolume,
+			"conversion": planWithConversion, "lost volume": planWithLostVolume, "inputs": planInputsFirst, "replicas": planReplicas,
+			"access": planWithAccess, "status": planWithStatus, "input below a webhook": planInputBelowWebhook,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -44,6 +45,8 @@ func TestUndoPlan(t *testing.T) {
 			})
 		}
 	})
+	// Alone, because all new Pods get the default class.
+	t.Run("priority", func(t *testing.T) { planWithoutPriorityClass(operator{t, cluster, ctl, flags}) })
 	// Alone, because it compacts, and undeletes in the whole cluster.
 	t.Run("finalizer", func(t *testing.T) { planWithFinalizer(operator{t, cluster, ctl, flags}) })
 }
@@ -63,9 +66,10 @@ func planOrder(o operator) {
 	o.kubectl(`patch cm a -n order -p {"data":{"a":"bad"}}`)
 	o.kubectl("delete role z -n order")
 	o.kubectl("create sa new -n order")
-	const plan = "order serviceaccounts/new pruned - order roles.rbac.authorization.k8s.io/z created - order configmaps/a reverted data.a"
+	const plan = "order serviceaccounts/new pruned - order roles.rbac.authorization.k8s.io/z created " +
+		"it gives access back: get pods order configmaps/a reverted data.a"
 	for _, flag := range []string{"", " --dry-run", " --apply"} {
-		o.keelsonctl("revert -n order --prune --to "+then+flag, 0, plan)
+		o.keelsonctl("revert -n order --prune --include roles --to "+then+flag, 0, plan)
 	}
 }
 

@@ -28,7 +28,7 @@ func TestUndoByDefault(t *testing.T) {
 	for name, test := range map[string]func(operator){
 		"release": undoRelease, "file": undoFile, "held PVC": undoHeldPVC, "stuck Pod": undoStuckPod, "Node": undoNode,
 		"inside Helm": undoInsideHelm, "hint": undoByHint, "differences": undoWithDifferences, "inner owner": undoInnerOwner,
-		"old rescue": undoBesideOldRescue,
+		"old rescue": undoBesideOldRescue, "owned Secret": undoWithoutOwnedSecret,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

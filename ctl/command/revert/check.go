@@ -27,13 +27,15 @@ type dryRunStep struct {
 	step *undo.Step
 	// needsRecheck says that earlier steps may fix the cause of the refusal.
 	needsRecheck bool
+	// isAltered says that kube-apiserver would store something else.
+	isAltered bool
 }
 
 // check lets kube-apiserver check the open steps, and fails those that it will refuse.
 func (a *applier) check(ctx context.Context, plan *undo.Plan) []*dryRunStep {
 	steps := plan.Open()
 	earlier := preparationOf(steps)
-	return a.dryRun(ctx, plan, steps, func(d *dryRunStep, err error) error {
+	dryRuns := a.dryRun(ctx, plan, steps, func(d *dryRunStep, err error) error {
 		if !earlier.mayFix(d.step, err) {
 			return err
 		}
@@ -42,6 +44,12 @@ func (a *applier) check(ctx context.Context, plan *undo.Plan) []*dryRunStep {
 		d.Note("not checked, because it depends on earlier steps that a dry run does not perform")
 		return nil
 	})
+	for _, d := range dryRuns {
+		if d.isAltered && earlier.admission { // the plan may put that webhook right
+			d.needsRecheck = true
+		}
+	}
+	return dryRuns
 }
 
 // cacheDelay is how long admission may take to see a write.
@@ -51,7 +59,7 @@ const cacheDelay = 5 * time.Second
 func (a *applier) checkAgain(ctx context.Context, plan *undo.Plan, dryRuns []*dryRunStep) {
 	var steps []*undo.Step
 	for _, d := range dryRuns {
-		if d.needsRecheck && d.step.IsOpen() {
+		if d.needsRecheck && d.Action != undo.Create && d.step.IsOpen() {
 			steps = append(steps, d.step)
 		}
 	}
@@ -91,6 +99,7 @@ func (a *applier) dryRun(ctx context.Context, plan *undo.Plan, steps []*undo.Ste
 	dry.finish(ctx, tasks)
 	dry.end()
 	for _, d := range dryRuns {
+		d.isAltered = len(dry.alteredIn(&d.Step)) > 0
 		if d.Result == undo.Failed {
 			d.step.Outcome = d.Outcome
 		}
@@ -118,7 +127,7 @@ func preparationOf(steps []*undo.Step) *preparation {
 			p.containers[s.Name()] = s.Is(undo.Namespaces, undo.CRDs)
 		case s.Object.Group == undo.AdmissionGroup:
 			p.admission = true
-		case stageOf(s) != early:
+		case !isEarly(s):
 		case s.Is(undo.CRDs):
 			p.changedCRDs[s.Object.Name] = true
 		case s.Is(undo.Namespaces):

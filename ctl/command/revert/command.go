@@ -171,6 +171,7 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 		dryRuns = w.cluster.check(ctx, w.Plan)
 	}
 	stops := c.stops(w)
+	obstacles := c.obstaclesOf(w)
 	c.tell(w)
 	switch {
 	case ctx.Err() != nil:
@@ -189,9 +190,9 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 	}
 	err := report(ctx, c.Env, w.Steps, columns...)
 	if stops && ctx.Err() == nil {
-		return c.stopError(w)
+		return c.stopError(w, obstacles)
 	}
-	if slices.ContainsFunc(w.Steps, isHalted) && err != nil {
+	if slices.ContainsFunc(w.Steps, isHalted) && err != nil && mustCheck {
 		return fmt.Errorf("%w. Some steps were skipped after the failure. With --partial, these steps run anyway, "+
 			"even if they depend on a failed step", err)
 	}
@@ -201,7 +202,8 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 // tellLeftOut names what the mistake may have hit, and the command has not looked at. planned are the steps that were
 // open. The search comes last, so that it delays no write.
 func (c *command) tellLeftOut(ctx context.Context, w *work, planned []*undo.Step) {
-	if w.BeforeHelm != "" && c.stops(w) { // a second command would only distract from that one
+	hasPrintedAnswer := w.BeforeHelm != "" || w.HasQuestions()
+	if hasPrintedAnswer && c.stops(w) { // a further command would only distract from that one
 		return
 	}
 	for _, line := range []string{w.warningOfElsewhere(ctx, w.Steps), w.hintOnOthers(ctx, w.Steps, planned)} {

@@ -46,26 +46,21 @@ func newCreator(a *applier, plan *undo.Plan) *creator {
 	return c
 }
 
-// createAll creates the objects of some open steps, which are in their order.
-func (c *creator) createAll(ctx context.Context, all []*undo.Step) {
-	var later []task
-	for rest := all; len(rest) > 0; {
-		n := 1
-		for n < len(rest) && rest[n].Stage == rest[0].Stage {
-			n++
-		}
-		later = append(later, c.try(ctx, tasksOf(rest[:n], c.create))...)
-		rest = rest[n:]
-	}
-	c.finish(ctx, later) // the server of a webhook may be among the last objects
+// addOwners adds the references to the owners that were created after their dependents.
+func (c *creator) addOwners(ctx context.Context, all []*undo.Step) {
 	c.failedOwners = map[*undo.Step]bool{}
+	var tasks []task
 	for _, s := range all {
 		for _, owner := range s.Owners {
-			c.failedOwners[owner] = owner.Result == undo.Failed
+			c.failedOwners[owner] = owner.Result == undo.Failed || isHalted(owner)
+		}
+		if s.Result == unfinished {
+			tasks = append(tasks, task{s, func(ctx context.Context) error { return c.create(ctx, s) }})
+		} else if s.Result == undo.Reverted && len(s.Owners) > 0 {
+			tasks = append(tasks, task{s, func(ctx context.Context) error { return c.referToOwners(ctx, s) }})
 		}
 	}
-	lackOwners := slices.DeleteFunc(slices.Clone(all), func(s *undo.Step) bool { return s.Result != unfinished })
-	c.finish(ctx, tasksOf(lackOwners, c.create)) // adds the references to later owners
+	c.finish(ctx, tasks)
 }
 
 // create does what is still to do for an object. It may be called again after an error.
@@ -84,6 +79,10 @@ func (c *creator) create(ctx context.Context, s *undo.Step) error {
 		return err
 	case s.Is(undo.CRDs):
 		if err := c.awaitCRD(ctx, live); err != nil {
+			return err
+		}
+	case s.RestoresStatus && r.Status && s.Result == undo.Created && !hasOldStatus(live):
+		if live, err = c.restoreStatus(ctx, s, r, old, live); err != nil {
 			return err
 		}
 	case s.Rolling && s.Is(undo.StatefulSets) && undo.IsUnfinished(live):
@@ -247,7 +246,7 @@ func (c *creator) complete(ctx context.Context, s *undo.Step, r kube.Resource, o
 				return err
 			}
 		}
-		if managers := oldManagers(old, live); undo.IsUnfinished(live) {
+		if managers := oldManagers(old, live, s.RestoresStatus); undo.IsUnfinished(live) {
 			live, err = c.Patch(ctx, r, live, metadata("managedFields", managers), undo.Undeleter)
 		}
 		return err
@@ -273,10 +272,11 @@ func withOwners(has, refs []metav1.OwnerReference) []metav1.OwnerReference {
 }
 
 // oldManagers returns the managed fields of a deleted object for its successor, with those of the controllers that have
-// written since.
-func oldManagers(old, live *unstructured.Unstructured) []metav1.ManagedFieldsEntry {
+// written since. hasStatus says that the successor has the old status.
+func oldManagers(old, live *unstructured.Unstructured, hasStatus bool) []metav1.ManagedFieldsEntry {
 	entries := slices.DeleteFunc(old.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
-		return e.Subresource == "status" || e.Manager == undo.Undeleter
+		isOfLostStatus := e.Subresource == "status" && !hasStatus
+		return isOfLostStatus || e.Manager == undo.Undeleter
 	})
 	for _, was := range old.GetOwnerReferences() {
 		for _, is := range live.GetOwnerReferences() {

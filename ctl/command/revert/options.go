@@ -17,6 +17,7 @@ import (
 	"keelson.io/keelson/ctl/kube"
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/undo"
+	"keelson.io/keelson/undo/nature"
 )
 
 // options are the flags that both commands have.
@@ -28,6 +29,8 @@ type options struct {
 	fallback         string
 	until, selector  string
 	include, exclude []string
+
+	restoreStatus, withoutStatus []string
 }
 
 func (o *options) addFlags(cmd *cobra.Command) {
@@ -36,6 +39,10 @@ func (o *options) addFlags(cmd *cobra.Command) {
 	f.StringVarP(&o.selector, "selector", "l", "", "Label selector to filter on, such as app=web,tier!=db.")
 	f.StringSliceVar(&o.exclude, "exclude", nil, "Objects to skip: TYPE or TYPE/NAME.")
 	f.StringSliceVar(&o.include, "include", nil, "Objects to include that are skipped by default: TYPE or TYPE/NAME.")
+	f.StringSliceVar(&o.restoreStatus, "restore-status", nil,
+		"Deleted custom resources to restore with their old status: TYPE or TYPE/NAME. Stop their operator first.")
+	f.StringSliceVar(&o.withoutStatus, "without-status", nil,
+		"Deleted custom resources to restore without their status, even beside a bound PVC: TYPE or TYPE/NAME.")
 	f.BoolVar(&o.apply, "apply", false, "Apply the changes through kube-apiserver.")
 	f.BoolVar(&o.partial, "partial", false, "Perform the remaining steps even if some are blocked or fail.")
 	f.StringVar(&o.fallback, "fallback", "", "Backup location from which to read versions that are missing from the history.")
@@ -68,6 +75,12 @@ func (o *options) narrow(ctx context.Context, r *history.Reader, references []hi
 	if scope.Exclude, err = targetsOf(ctx, r, o.exclude); err != nil {
 		return fmt.Errorf("can't use --exclude: %w", err)
 	}
+	if scope.RestoreStatus, err = customTargetsOf(ctx, r, o.restoreStatus); err != nil {
+		return fmt.Errorf("can't use --restore-status: %w", err)
+	}
+	if scope.WithoutStatus, err = customTargetsOf(ctx, r, o.withoutStatus); err != nil {
+		return fmt.Errorf("can't use --without-status: %w", err)
+	}
 	selector, err := labels.Parse(o.selector)
 	if err != nil {
 		return fmt.Errorf("invalid --selector: %w", err)
@@ -89,6 +102,16 @@ func targetsOf(ctx context.Context, r *history.Reader, values []string) (all []u
 		}
 	}
 	return all, nil
+}
+
+func customTargetsOf(ctx context.Context, r *history.Reader, values []string) ([]undo.Target, error) {
+	all, err := targetsOf(ctx, r, values)
+	for _, t := range all {
+		if plural, group, _ := strings.Cut(t.Resource, "."); nature.OfResource(group, plural) != nature.Custom {
+			return nil, fmt.Errorf("%s is built into Kubernetes. Pass only custom resources", t.Resource)
+		}
+	}
+	return all, err
 }
 
 func targetOf(ref history.Reference) undo.Target {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -80,22 +81,47 @@ func (a *applier) revert(ctx context.Context, r kube.Resource, s *undo.Step, now
 	return a.giveBack(ctx, r, s, live)
 }
 
-// renewOwners gives the references that come back the UIDs that their owners have by now.
+// renewOwners gives the references that come back the UIDs that their owners have by now. Those to the owners that the
+// plan creates are left to referToOwners, because a Secret must be right before its owner is back.
 func (a *applier) renewOwners(ctx context.Context, s *undo.Step, now, wanted *unstructured.Unstructured) error {
 	var kept, back []metav1.OwnerReference
 	for _, ref := range wanted.GetOwnerReferences() {
 		if undo.HasOwner(now, ref) {
 			kept = append(kept, ref)
-		} else {
+		} else if s.Owners[ref.UID] == nil {
 			back = append(back, ref)
 		}
 	}
-	if len(back) == 0 {
+	if len(kept) == len(wanted.GetOwnerReferences()) {
 		return nil
 	}
 	back, err := existingOwners(ctx, a, s.Object.Namespace, back, &s.Outcome)
 	wanted.SetOwnerReferences(append(kept, back...))
 	return err
+}
+
+// referToOwners gives a reverted object its references to the owners that the plan has created.
+func (a *applier) referToOwners(ctx context.Context, s *undo.Step) error {
+	wanted, err := s.Wanted()
+	if err != nil {
+		return err
+	}
+	back := slices.DeleteFunc(wanted.GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return s.Owners[ref.UID] == nil })
+	if back, err = existingOwners(ctx, a, s.Object.Namespace, back, &s.Outcome); err != nil || len(back) == 0 {
+		return err
+	}
+	r, err := a.resourceOf(ctx, s, wanted)
+	if err != nil {
+		return err
+	}
+	live, err := a.Get(ctx, r, s.Object.Namespace, s.Object.Name)
+	if live == nil {
+		return err // the read-back misses the object
+	}
+	if live, err = a.Patch(ctx, r, live, metadata("ownerReferences", withOwners(live.GetOwnerReferences(), back)), reverter); err != nil {
+		return err
+	}
+	return a.giveBack(ctx, r, s, live)
 }
 
 // send makes the first of two objects into the second.

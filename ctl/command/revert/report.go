@@ -30,6 +30,8 @@ type row struct {
 	Fields []string `json:"fields,omitempty"`
 	// Differences name what a successful step does not restore, such as the status.
 	Differences []string `json:"differences,omitempty"`
+	// Question is what the user must decide before anything is written.
+	Question undo.Question `json:"question,omitempty"`
 }
 
 // report prints what becomes of the objects. The error says whether something is still to do.
@@ -41,7 +43,7 @@ func report(ctx context.Context, env *cli.Env, steps []*undo.Step, columns ...un
 		if s.IsOpen() || s.Result == unfinished {
 			s.Fail("the command was interrupted")
 		}
-		rows[k] = row{s.Name(), s.Object.Namespace, s.Result, s.Reason, s.Fields, s.Differences.Names()}
+		rows[k] = row{s.Name(), s.Object.Namespace, s.Result, s.Reason, s.Fields, s.Differences.Names(), s.Question}
 		if s.Result == undo.Failed {
 			failed++
 		} else if s.Unmet {

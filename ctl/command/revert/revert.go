@@ -48,6 +48,8 @@ in a dry run, or if a step could delete the data of a PVC or PV that you have no
 --partial to perform the other steps anyway. No object is ever deleted in order to change it. At the
 end, the command reads each object back, and exits with 1 if any object differs from the plan.
 
+` + questionsHelp + `
+
 Objects are read from a running member, or from --data-dir. If the history does not go back far
 enough or is missing a version, pass the backup location with --fallback. On a member's machine,
 --apply and --dry-run find that member's backup location automatically. Secrets are masked unless
@@ -157,6 +159,9 @@ func (r *revert) noteWriters(w *work) error {
 	case r.by == "":
 	case !wrote && !undoesUnknown:
 		others := cmp.Or(strings.Join(slices.Sorted(maps.Keys(w.Writers)), ", "), "nobody")
+		if w.UnknownWrites > 0 { // as for "kubectl scale" on a workload that was applied without replicas
+			others += fmt.Sprintf(`. No manager is known for %s, so try "revert --to"`, count(w.UnknownWrites, "write", "writes"))
+		}
 		return fmt.Errorf("the field manager %q has changed none of these objects since %s. They were changed by %s", r.by, r.since, others)
 	case time.Since(last) < stillWriting:
 		w.notes = append(w.notes, fmt.Sprintf("warning: %s last wrote %s ago and may still be running. "+
@@ -168,6 +173,7 @@ func (r *revert) noteWriters(w *work) error {
 // show prints the differences that --apply would make, and the plan.
 func (r *revert) show(ctx context.Context, w *work) error {
 	stops := r.stops(w)
+	obstacles := r.obstaclesOf(w)
 	r.tell(w)
 	for _, s := range inReadingOrder(w.Open()) {
 		s.Result = s.Action.Done()
@@ -184,7 +190,7 @@ func (r *revert) show(ctx context.Context, w *work) error {
 	err := report(ctx, &env, w.Steps, revertColumns...)
 	say(env.Err, "Nothing is changed without --apply.")
 	if stops {
-		return r.stopError(w)
+		return r.stopError(w, obstacles)
 	}
 	return err
 }

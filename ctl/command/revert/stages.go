@@ -4,6 +4,7 @@
 package revert
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -11,35 +12,25 @@ import (
 	"keelson.io/keelson/undo"
 )
 
-// stage says when a step is written. An object that is put back may need a deleted one, and no longer needs a new one.
-type stage int
+// A plan is written in these stages:
+//
+//  1. The early changes, which decide how kube-apiserver treats the other objects.
+//  2. The creations, and with them the reverts of what a new workload may read.
+//  3. The reverts of webhooks, because an old webhook may need a deleted server.
+//  4. The other reverts, and whatever had to wait for a webhook.
+//  5. The prunes. An object that is put back no longer needs a new one.
+//
+// The second and the fourth stage follow the one order of the plan (undo.Step.Stage).
 
-const (
-	// early changes decide how kube-apiserver treats the other objects.
-	early stage = iota
-	creations
-	// webhooks go back after the creations, because an old webhook may need a deleted server.
-	webhooks
-	patches
-	prunes
-)
-
-func stageOf(s *undo.Step) stage {
-	isLimit := s.Is("limitranges", "resourcequotas")
-	isAdmission := s.Object.Group == undo.AdmissionGroup
-	deletesAdmission := s.Action == undo.Prune && isAdmission
+func isEarly(s *undo.Step) bool {
+	isLimit := s.Action != undo.Create && s.Is("limitranges", "resourcequotas")
+	deletesAdmission := s.Action == undo.Prune && s.Object.Group == undo.AdmissionGroup
 	revertsContainer := s.Action == undo.Revert && s.Is(undo.CRDs, undo.Namespaces)
-	switch {
-	case s.Action == undo.Create:
-		return creations
-	case isLimit, deletesAdmission, revertsContainer:
-		return early
-	case s.Action == undo.Prune:
-		return prunes
-	case isAdmission:
-		return webhooks
-	}
-	return patches
+	return isLimit || deletesAdmission || revertsContainer
+}
+
+func revertsWebhook(s *undo.Step) bool {
+	return s.Action == undo.Revert && s.Object.Group == undo.AdmissionGroup
 }
 
 // stages writes the steps of a plan.
@@ -48,40 +39,137 @@ type stages struct {
 	plan    *undo.Plan
 	dryRuns []*dryRunStep
 	partial bool
+
+	creator *creator
+	// open are the steps that were open at first, and stopsAtFailure says that they rely on each other.
+	open           []*undo.Step
+	stopsAtFailure bool
 }
 
-// run writes stage after stage, and reads all back. Unless the user has said otherwise, it stops after a failure: the
-// later stages rely on the earlier ones.
+// run writes stage after stage, and reads all back.
 func (s *stages) run(ctx context.Context, title string) {
-	open := s.plan.Open()
-	creator := newCreator(s.applier, s.plan)
-	s.begin(title, len(open))
-	for now := early; now <= prunes; now++ {
-		steps := slices.DeleteFunc(slices.Clone(open), func(step *undo.Step) bool { return stageOf(step) != now })
-		if now == patches && !s.mustStop(open, now) {
-			s.checkAgain(ctx, s.plan, s.dryRuns)
-		}
+	s.creator = newCreator(s.applier, s.plan)
+	s.open = s.plan.Open()
+	s.stopsAtFailure = s.plan.Changes() && !s.partial
+	isInput := setOf(s.plan.Inputs())
+	var early, first, webhooks, rest, prunes []*undo.Step
+	for _, step := range s.open {
 		switch {
-		case ctx.Err() != nil:
-		case s.mustStop(open, now):
-			halt(steps)
-		case now == creations:
-			creator.createAll(ctx, steps)
+		case isEarly(step):
+			early = append(early, step)
+		case step.Action == undo.Prune:
+			prunes = append(prunes, step)
+		case revertsWebhook(step):
+			webhooks = append(webhooks, step)
+		case step.Action == undo.Create, isInput[step]:
+			first = append(first, step)
 		default:
-			s.finish(ctx, tasksOf(steps, s.change))
-			s.noteChangedCRDs(steps)
+			rest = append(rest, step)
 		}
+	}
+	s.begin(title, len(s.open))
+	s.writeAll(ctx, early)
+	s.noteChangedCRDs(early)
+	rest = append(rest, s.writeWhatIsReady(ctx, first)...)
+	s.writeAll(ctx, webhooks)
+	if !s.mustStop() {
+		s.checkAgain(ctx, s.plan, s.dryRuns)
+	}
+	for _, group := range byStage(rest) {
+		s.writeAll(ctx, group)
+	}
+	s.creator.addOwners(ctx, s.open)
+	// If kube-apiserver has stored something else for an object, that object may still need the new ones.
+	if !s.partial && slices.ContainsFunc(s.open, func(step *undo.Step) bool { return len(s.alteredIn(step)) > 0 }) {
+		halt(prunes)
+	} else {
+		s.writeAll(ctx, prunes)
 	}
 	s.finish(ctx, s.readBacks(s.plan.Steps))
 	s.end()
 }
 
-// mustStop says whether an earlier step has failed. Nothing is deleted, either, if kube-apiserver has stored something
-// else for one: the object may still need the new ones.
-func (s *stages) mustStop(steps []*undo.Step, next stage) bool {
-	return !s.partial && slices.ContainsFunc(steps, func(step *undo.Step) bool {
-		isAltered := next == prunes && len(s.alteredIn(step)) > 0
-		return step.Result == undo.Failed || isAltered
+func setOf(steps []*undo.Step) map[*undo.Step]bool {
+	set := map[*undo.Step]bool{}
+	for _, s := range steps {
+		set[s] = true
+	}
+	return set
+}
+
+// byStage returns the groups of steps that can be written at the same time, in their order.
+func byStage(steps []*undo.Step) (groups [][]*undo.Step) {
+	slices.SortStableFunc(steps, func(a, b *undo.Step) int { return cmp.Compare(a.Stage, b.Stage) })
+	for i, s := range steps {
+		if i == 0 || s.Stage != steps[i-1].Stage {
+			groups = append(groups, nil)
+		}
+		groups[len(groups)-1] = append(groups[len(groups)-1], s)
+	}
+	return groups
+}
+
+func (s *stages) write(ctx context.Context, step *undo.Step) error {
+	if step.Action == undo.Create {
+		return s.creator.create(ctx, step)
+	}
+	return s.change(ctx, step)
+}
+
+// writeAll gives some steps their last try, unless the plan has stopped.
+func (s *stages) writeAll(ctx context.Context, steps []*undo.Step) {
+	switch {
+	case ctx.Err() != nil:
+	case s.mustStop():
+		halt(steps)
+	default:
+		s.finish(ctx, tasksOf(steps, s.write))
+	}
+}
+
+// writeWhatIsReady writes steps in their order. It returns those that have to wait, because the server of a webhook may
+// be among the last objects. A workload waits with the reverts of the objects that it names.
+func (s *stages) writeWhatIsReady(ctx context.Context, steps []*undo.Step) (later []*undo.Step) {
+	isDoubtful := s.doubtfulReverts()
+	for _, group := range byStage(steps) {
+		reverts := slices.DeleteFunc(slices.Clone(later), func(step *undo.Step) bool { return step.Action != undo.Revert })
+		hasStopped := s.mustStop()
+		var ready, withStatus []*undo.Step
+		for _, step := range group {
+			switch {
+			case step.RestoresStatus: // no workload may overtake it
+				withStatus = append(withStatus, step)
+			case hasStopped, isDoubtful[step], step.ReadsAny(reverts):
+				later = append(later, step)
+			default:
+				ready = append(ready, step)
+			}
+		}
+		s.writeAll(ctx, withStatus)
+		for _, t := range s.try(ctx, tasksOf(ready, s.write)) {
+			later = append(later, t.Step)
+		}
+	}
+	return later
+}
+
+// doubtfulReverts returns the reverts that kube-apiserver may reject or alter until other steps are done.
+func (s *stages) doubtfulReverts() map[*undo.Step]bool {
+	if s.dryRuns == nil && slices.ContainsFunc(s.open, revertsWebhook) { // nothing tells which objects the webhook sees
+		return setOf(s.plan.Inputs())
+	}
+	doubtful := map[*undo.Step]bool{}
+	for _, d := range s.dryRuns {
+		doubtful[d.step] = d.needsRecheck && d.Action == undo.Revert
+	}
+	return doubtful
+}
+
+// mustStop says whether an earlier step has failed, on which the later ones rely. Even with --partial, no operator may
+// start while a custom resource lacks the status that the user has asked for.
+func (s *stages) mustStop() bool {
+	return slices.ContainsFunc(s.open, func(step *undo.Step) bool {
+		return step.Result == undo.Failed && (s.stopsAtFailure || step.RestoresStatus)
 	})
 }
 

@@ -22,7 +22,12 @@ import (
 // This file tells the user what to do about a plan that can't be finished now. What is about to be lost comes first.
 
 // stops says whether the command writes nothing, or would not.
-func (c *command) stops(w *work) bool { return w.Stops() && !c.partial }
+func (c *command) stops(w *work) bool {
+	if c.partial {
+		return w.HasQuestions()
+	}
+	return w.Stops()
+}
 
 // tell prints all that comes before the report.
 func (c *command) tell(w *work) {
@@ -129,35 +134,12 @@ func (c *command) tellFinalizers(pending []*undo.Step) {
 }
 
 // stopError says why nothing is written, and what to do.
-func (c *command) stopError(w *work) error {
+func (c *command) stopError(w *work, o obstacles) error {
 	outcome := "nothing is written"
 	if !c.apply || c.kube.DryRun() {
 		outcome = "--apply would write nothing"
 	}
-	if pending := w.Pending(); len(pending) > 0 {
-		return fmt.Errorf("%s, because the deletion of %s is still in progress. Follow the advice above, and run the command again. "+
-			"To write the other objects anyway, pass --partial. However, "+
-			"a restored workload or role binding may start a controller that finishes the deletion",
-			outcome, count(len(pending), "object", "objects"))
-	}
-	if len(w.Unread) > 0 {
-		return fmt.Errorf("%s, because the old content of %s can't be read. Follow the advice above, and run the command again. "+
-			"To write the other objects anyway, pass --partial. However, "+
-			"a Kubernetes operator may then replace a missing Secret with a new one",
-			outcome, undo.Few(w.Unread))
-	}
-	if w.BeforeHelm != "" {
-		return helmError(w, outcome)
-	}
-	troubles := slices.DeleteFunc(slices.Clone(w.Steps), func(s *undo.Step) bool { return !s.Trouble })
-	return fmt.Errorf("%s, because %s can't be done. Fix the causes that the table lists, or skip those objects with --exclude. "+
-		"Then run the command again. With --partial, all other steps run anyway, even if they depend on a blocked step",
-		outcome, count(len(troubles), "step", "steps"))
-}
-
-func helmError(w *work, outcome string) error {
-	return fmt.Errorf("%s, because the point in time is in the middle of a Helm operation. "+
-		`To preview the plan for the revision before that operation, run "%s"`, outcome, w.BeforeHelm)
+	return c.explainStop(w, outcome, o)
 }
 
 func count(n int, one, several string) string {
@@ -173,7 +155,7 @@ func halt(steps []*undo.Step) {
 		if !s.IsOpen() {
 			continue
 		}
-		if !s.Trouble { // otherwise the reason is why the plan stops
+		if !s.Trouble && s.Question == "" { // otherwise the reason is why the plan stops
 			s.Reason = ""
 		}
 		s.Result = undo.LeftOut

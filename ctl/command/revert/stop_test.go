@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"keelson.io/keelson/registry"
 	"keelson.io/keelson/undo"
 )
 
@@ -14,14 +15,15 @@ import (
 func TestAStoppedPlanKeepsItsCause(t *testing.T) {
 	const cause = "without its later write at revision 8"
 	secret := &undo.Step{Action: undo.Create, Outcome: undo.Outcome{Reason: cause, Trouble: true}}
-	deployment := &undo.Step{Action: undo.Revert, Outcome: undo.Outcome{Reason: "a note"}}
-	w := &work{Plan: &undo.Plan{Steps: []*undo.Step{secret, deployment}}}
-	halt(w.Open())
-	if secret.Result != undo.LeftOut || !strings.HasPrefix(secret.Reason, cause) || !isHalted(deployment) {
-		t.Errorf("the verdicts are %+v and %+v", secret.Outcome, deployment.Outcome)
-	}
+	settings := &undo.Step{KeyHistory: &undo.KeyHistory{Object: registry.Key{Resource: undo.ConfigMaps}}, Action: undo.Revert, Outcome: undo.Outcome{Reason: "a note"}}
+	w := &work{Plan: &undo.Plan{Steps: []*undo.Step{secret, settings}}}
 	c := &command{options: options{apply: true}}
-	if err := c.stopError(w); !strings.Contains(err.Error(), "1 step can't be done") {
+	obstacles := c.obstaclesOf(w)
+	halt(w.Open())
+	if secret.Result != undo.LeftOut || !strings.HasPrefix(secret.Reason, cause) || !isHalted(settings) {
+		t.Errorf("the verdicts are %+v and %+v", secret.Outcome, settings.Outcome)
+	}
+	if err := c.stopError(w, obstacles); !strings.Contains(err.Error(), "1 step can't be done") {
 		t.Errorf("the error is %v", err)
 	}
 }

@@ -40,6 +40,8 @@ The command skips objects that a controller recreates, such as the Pods of a Dep
 that have finished and would run again, such as a completed Job; and objects that record external
 state, such as Nodes. To restore such an object, pass it as an argument or with --include.
 
+` + questionsHelp + `
+
 Pass the backup location with --fallback to restore what is missing from the history: older
 deletions, and Secrets if the members have secrets=0 in --history-retention. On a member's machine,
 --apply and --dry-run find that member's backup location automatically. If a Secret needs a backup
@@ -100,6 +102,9 @@ type undelete struct {
 // prepare checks the flags that depend on each other.
 func (u *undelete) prepare(cmd *cobra.Command) error {
 	if !u.applies() {
+		if len(u.restoreStatus) > 0 {
+			return errors.New("--restore-status can't be used to print manifests, because kubectl ignores their status. Pass --dry-run or --apply")
+		}
 		if !slices.Contains([]cli.Format{cli.FormatYAML, cli.FormatJSON, render.FormatName}, u.format.Format) {
 			return errors.New("without --apply or --dry-run, the output format must be one of yaml, json, name")
 		}
@@ -160,13 +165,15 @@ func (u *undelete) print(ctx context.Context, w *work) error {
 			"Applying the manifests may start a controller that finishes the deletion. " +
 			"Resolve the finalizers listed above and run the command again, or pass --partial to print the manifests anyway")
 	}
-	if w.BeforeHelm != "" && !u.partial {
+	obstacles := questionsOf(w)
+	obstacles.isInsideHelm = w.BeforeHelm != "" && !u.partial
+	if obstacles.isInsideHelm || w.HasQuestions() {
 		for _, s := range w.Steps {
-			if s.Trouble {
+			if s.Trouble || s.Question != "" {
 				say(u.Err, "%s: %s", s.Where(), s.Reason)
 			}
 		}
-		return helmError(w, "nothing is printed")
+		return u.explainStop(w, "nothing is printed", obstacles)
 	}
 	printer := newPrinter(w.planInput, u.format)
 	if err := printer.print(ctx, w.Steps); err != nil || printer.printed > 0 {

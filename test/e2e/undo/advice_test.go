@@ -73,6 +73,9 @@ func (c *command) tryCommandsIn(r *round, text string, named []string, result st
 }
 
 func (c *command) tryUndo(r *round, line string, named []string, result string) {
+	if strings.Contains(line, " --output=json") { // it is the typed command with an answer: see giveConsent
+		return
+	}
 	isPreview := strings.Contains(line, " --until ") && strings.Contains(line, " --dry-run")
 	isForHeldPVCs := strings.HasPrefix(line, "keelsonctl undelete pvc/")
 	keepsExclusions := len(c.excluded) == 0 || strings.Contains(line, " --exclude=")

@@ -172,7 +172,8 @@ func (s *seed) installPod() {
 // template is that of a workload's Pods.
 func template(name, restartPolicy string) string {
 	return fmt.Sprintf(`template: {metadata: {labels: {app: %[1]s}}, spec: {serviceAccountName: app, restartPolicy: %[2]s,
-		terminationGracePeriodSeconds: 1, containers: [{name: c, image: '%[1]s:1', env: [{name: MODE, value: safe}]}]}}`, name, restartPolicy)
+		terminationGracePeriodSeconds: 1, containers: [{name: c, image: '%[1]s:1', env: [{name: MODE, value: safe}],
+		envFrom: [{secretRef: {name: password}}, {configMapRef: {name: settings}}, {configMapRef: {name: extra}}]}]}}`, name, restartPolicy)
 }
 
 func (s *seed) deployment(name, more string) object {
@@ -213,7 +214,7 @@ func (s *seed) deployLogin(name string) {
 	s.redeploy(s.in(deployments, "api"), "{spec: {template: {spec: {volumes: [{name: login, secret: {secretName: %s}}]}}}}", name)
 }
 
-// image is the part of a patch that sets a workload's image, and removes its environment variable.
+// image is the part of a patch that sets a workload's image, and removes its environment.
 func image(name string) string {
 	return fmt.Sprintf("template: {spec: {containers: [{name: c, image: %q}]}}", name)
 }

@@ -47,6 +47,8 @@ type command struct {
 	excluded []key
 	// cure has the flags that are added because the history has lost a resource.
 	cure string
+	// consent has the flag by which the person has agreed to give access back.
+	consent string
 
 	line           string
 	code           int
@@ -55,7 +57,7 @@ type command struct {
 }
 
 // row is an object in keelsonctl's report.
-type row struct{ Object, Namespace, Result, Reason string }
+type row struct{ Object, Namespace, Result, Reason, Question string }
 
 func (r row) key() key {
 	resource, name, _ := strings.Cut(r.Object, "/")
@@ -72,6 +74,11 @@ func (c *command) hasStopped() bool {
 	return slices.ContainsFunc(c.rows, func(r row) bool { return strings.HasSuffix(r.Reason, "the plan has stopped") })
 }
 
+// asks says whether the command wants the person's consent.
+func (c *command) asks() bool {
+	return slices.ContainsFunc(c.rows, func(r row) bool { return r.Question != "" })
+}
+
 // wroteNothing says whether the command says so.
 func (c *command) wroteNothing() bool {
 	return strings.Contains(c.stderr.String(), "nothing is written")
@@ -81,7 +88,7 @@ func (c *command) wroteNothing() bool {
 func (c *command) run(r *round, wait string) {
 	r.t.Helper()
 	words := strings.NewReplacer("MOMENT", fmt.Sprint("rev:", r.pointInTime), "NAME", c.seeds[0].name, "MANAGER", c.seeds[0].badManager())
-	c.line = words.Replace(string(c.verb)) + " --apply -o json" + c.cure + c.flags
+	c.line = words.Replace(string(c.verb)) + " --apply -o json" + c.cure + c.consent + c.flags
 	if slices.ContainsFunc(c.seeds, func(s *seed) bool { return s.held || s.waits }) {
 		c.line += " --wait " + wait
 	}

@@ -11,25 +11,26 @@
 // command, and always a wide one. Each runs twice.
 //
 // A person stands between them (person_test.go). They remove a finalizer as the command advises, make a hasty repair,
-// and give --partial after a stop. In some rounds, they have no backups. Each printed command is tried in a new shell,
-// and its plan must have the objects that its sentence names (advice_test.go).
+// agree to give access back, and give --partial after a stop. In some rounds, they have no backups. Each printed
+// command is tried in a new shell, and its plan must have the objects that its sentence names (advice_test.go).
 //
 // The test knows what it has declared and what the world has done, and asks no code of the undo. It compares dumps that
-// are taken when the controllers are in a steady state (dump_test.go), by four rules (rules_test.go):
+// are taken when the controllers are in a steady state (dump_test.go), by five rules (rules_test.go):
 //
 //  1. What was declared is as before, or the report names it and the exit code is 1. That way out is open only for the
 //     obstacle that the seed has put there. An operator's objects come back with their namespace, CRD or owner.
 //  2. All else is untouched: records of the world, Jobs that have ended, the autoscaler's replicas, the Pods of a
 //     workload that is not changed, and the objects of others. No file on a volume is gone, except by the incident.
 //  3. A second run changes nothing. Neither does a command that stops before its first write.
-//  4. What worked before the undo works after it (works_test.go).
+//  4. What worked before the undo works after it (works_test.go). No access is back without consent.
+//  5. When a new Pod is created, the Secrets and ConfigMaps that it reads are right already (moments_test.go).
 //
 // Kubernetes takes ten seconds to delete a namespace. So eight seeds run side by side, as a round (oracle_test.go).
 // They share the wide command, the compaction before it, and whether the member has secrets=0. All follow
 // from a seed's number.
 //
 // In the seeds above 100000, a noisy resource overflows a small history before the undo (noise_test.go). Each round has
-// another such resource. A command must then pass the four rules, or else write nothing and name what it lacks. In that
+// another such resource. A command must then pass the five rules, or else write nothing and name what it lacks. In that
 // case, it must pass them with --exclude or with the backups.
 //
 //	go test ./undo -timeout 0 -seeds 200    in the directory test/e2e
@@ -42,5 +43,5 @@
 // The subtest "table" fails if kube-apiserver serves a resource that package nature does not know.
 //
 // The oracle does not cover aggregated APIs, encryption, several members, a real CSI driver, an interrupted
-// command, --include, --until, -l, or commands without --apply.
+// command, the status of custom resources, --until, -l, or commands without --apply.
 package undo

@@ -102,7 +102,10 @@ func (s *seed) uninstall() {
 	}
 }
 
+// deleteObjects also changes what the workloads read, so that an undo has to mix creations and reverts.
 func (s *seed) deleteObjects() {
+	s.redeploy(s.in(secrets, "password"), "{data: {value: c2Vjb25k}}")
+	s.redeploy(s.in(configMaps, "extra"), "{data: {a: wrong}}")
 	candidates := []key{
 		s.in(configMaps, "settings"), s.in(secrets, "password"), s.in(services, "web"), s.in(deployments, "web"), s.in(statefulSets, "db"),
 		s.in(jobs, "migrate"), s.in(databases, "orders"), s.in(s.widgets, "left"), s.global(clusterRoles, "reader"),

@@ -52,6 +52,7 @@ var events = []string{
 	"undo: revert brings a younger record back", "world: " + renewal.name, "incident: the operator goes first", "incident: the finalizer runs",
 	"undo: a Secret is back from the history", "undo: a Secret is back from the backups", "bundle: an earlier namespace",
 	"stop: a finalizer waits", "stop: a Secret is lost", "stop: an obstacle", "way out: a Secret is lost", "way out: a repair",
+	"stop: access needs consent", "undo: a new Pod finds a restored object", "undo: a new Pod finds a reverted object",
 }
 
 // allEvents adds each activity, incident, way out and command.
@@ -404,6 +405,7 @@ func (r *round) undo(pre dump, commands ...*command) dump {
 	if r.noise != nil {
 		r.cureGaps(pre, commands)
 	}
+	r.giveConsent(pre, commands)
 	stopped := slices.DeleteFunc(slices.Clone(commands), func(c *command) bool { return !c.hasStopped() && !c.wroteNothing() })
 	if len(stopped) > 0 {
 		r.try(pre, stopped, (*comparison).checkStop)

@@ -4,6 +4,7 @@
 package undo
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -53,6 +54,23 @@ func (s *seed) followAdvice(c *command) (followed bool) {
 	}
 	return followed
 }
+
+// giveConsent checks the commands that would give access back, and runs them again with the flag that they print.
+func (r *round) giveConsent(pre dump, commands []*command) {
+	asking := slices.DeleteFunc(slices.Clone(commands), func(c *command) bool { return !c.asks() })
+	if len(asking) == 0 {
+		return
+	}
+	r.try(pre, asking, (*comparison).checkQuestion)
+	together(r.t, asking, func(c *command) {
+		if found := printedConsent.FindStringSubmatch(c.stderr.String()); found != nil {
+			c.consent = found[1]
+		}
+		c.run(r, "15s")
+	})
+}
+
+var printedConsent = regexp.MustCompile(`(?m)^    keelsonctl .*( --include \S+)$`)
 
 // addPartial makes a command that has stopped do the rest. The person has read the plan, and keeps the Deployment whose
 // old Secret is lost, with its new one.

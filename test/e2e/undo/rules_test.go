@@ -87,7 +87,41 @@ func (t *comparison) checkStop() {
 	t.checkWorking()
 }
 
-// checkFirstRun checks rules 1, 2 and 4.
+// checkQuestion wants no write before the person has agreed, and no question about anything but lost access.
+func (t *comparison) checkQuestion() {
+	for _, c := range t.commands {
+		if c.code != 1 || !c.wroteNothing() {
+			t.violations = append(t.violations, c.line+" asks for consent, and does not stop")
+		}
+		for _, r := range c.rows {
+			if k := r.key(); r.Question != "" && (!isAccess(k) || change(t.pre[k], t.before[k]) == "") {
+				t.addViolation(k, "the command asks about it, although no access was revoked")
+			}
+		}
+	}
+	for _, k := range t.keys() {
+		if _, c := t.commandFor(k); c != nil && change(t.post[k], t.pre[k]) != "" {
+			t.addViolation(k, "the person has not agreed yet, but %s", change(t.post[k], t.pre[k]))
+		}
+	}
+	t.events = append(t.events, "stop: access needs consent")
+}
+
+func isAccess(k key) bool { return strings.HasSuffix(k.resource, ".rbac.authorization.k8s.io") }
+
+// checkConsent wants the person to have named each role and binding that is back. None of them is in a namespace that
+// an incident deletes, and each change of one takes a permission away.
+func (t *comparison) checkConsent() {
+	for k, o := range t.post {
+		_, c := t.commandFor(k)
+		isBack := c != nil && isAccess(k) && change(o, t.pre[k]) != ""
+		if isBack && !strings.Contains(c.consent, k.resource+"/"+k.name) {
+			t.addViolation(k, "it is back without the person's consent")
+		}
+	}
+}
+
+// checkFirstRun checks rules 1, 2, 4 and 5.
 func (t *comparison) checkFirstRun() {
 	for _, k := range t.keys() {
 		s, c := t.commandFor(k)
@@ -125,6 +159,8 @@ func (t *comparison) checkFirstRun() {
 		t.checkReport(c)
 		t.checkHint(c)
 	}
+	t.checkConsent()
+	t.checkNewPods()
 	t.checkPods()
 	t.checkFiles()
 	t.checkWorking()
