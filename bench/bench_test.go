@@ -30,6 +30,7 @@ func TestRows(t *testing.T) {
 
 func TestMain(m *testing.M) {
 	restWindow = 50 * time.Millisecond
+	quietTime = 0
 	m.Run()
 }
 
