@@ -17,6 +17,7 @@ import (
 	"keelson.io/keelson/etcdapi/authority"
 	"keelson.io/keelson/etcdapi/codec"
 	"keelson.io/keelson/etcdapi/objectspb"
+	"keelson.io/keelson/registry/object"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/past"
 )
@@ -105,7 +106,9 @@ func (s *objectsService) Versions(r *objectspb.VersionsRequest, stream grpc.Serv
 		q.Oldest = period.Oldest
 		q.Changed = r.Changed
 		q.Withheld = r.Withheld
-		q.NoValues = r.Detail == objectspb.Detail_DETAIL_NONE
+		q.NoValues = r.Detail == objectspb.Detail_DETAIL_NONE && !r.OnlyPending
+		q.OnlyDeletions = r.OnlyDeletions
+		q.OnlyLast = r.OnlyPending
 		if period.Since >= floor { // the next key is the name of an object
 			admit, release := s.admitInTurn(ctx)
 			period.NextKey, err = s.store.CutPage(ctx, &q, int(r.Limit), admit)
@@ -135,7 +138,8 @@ func (s *objectsService) Versions(r *objectspb.VersionsRequest, stream grpc.Serv
 		}
 		readable := past.Query{Since: floor, Until: math.MaxInt64}
 		err = s.store.Versions(ctx, q, admit, func(v past.Version) error {
-			if readable.Selects(&v) {
+			isWanted := !r.OnlyPending || v.Tombstone || object.MayBePending(v.Value)
+			if isWanted && readable.Selects(&v) {
 				response.Versions = append(response.Versions, versionOf(&v, r))
 			}
 			return nil

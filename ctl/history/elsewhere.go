@@ -34,6 +34,7 @@ func (o *Reader) HintOnDeletions(ctx context.Context, q versions.Query) string {
 		lead = "It was deleted"
 	}
 	q.Changed = true
+	q.OnlyDeletions = true
 	return o.hint(ctx, lead, q, func(v versions.Version) bool { return v.Deleted })
 }
 

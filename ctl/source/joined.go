@@ -98,10 +98,7 @@ type laterVersion struct {
 func (s *joinedQuery) read(ctx context.Context, earlier, later versions.Source, first versions.Period) (versions.Period, error) {
 	at := versions.Moment{Revision: s.revision}
 	// Unchanged objects are read, too: only so can they be told from those that have vanished.
-	q := s.query
-	q.Since = at
-	q.Changed = false
-	q.Withheld = true
+	q := versions.Query{Selection: s.query.Selection, Since: at, Until: s.query.Until, Withheld: true, Detail: s.query.Detail, Masked: s.query.Masked}
 	p, err := later.Read(ctx, q, s.passLater)
 	if err != nil {
 		return p, err

@@ -158,6 +158,7 @@ func (m *Member) request(q *Query) *objectspb.VersionsRequest {
 	r := &objectspb.VersionsRequest{
 		Since: m.moment(q.Since), Until: m.moment(q.Until), Changed: q.Changed, Withheld: q.Withheld,
 		FromKey: []byte(q.from), Limit: int64(q.limit), Detail: q.Detail, MaskSecrets: q.Masked || m.Masks,
+		OnlyDeletions: q.OnlyDeletions, OnlyPending: q.OnlyPending,
 	}
 	for _, one := range q.ranges() {
 		r.Ranges = append(r.Ranges, &objectspb.KeyRange{Key: one.Key, RangeEnd: one.End})

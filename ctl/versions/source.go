@@ -50,6 +50,9 @@ type Query struct {
 	// keelson leaves anything out: the other sources have their values on this machine.
 	Detail Detail
 	Masked bool
+	// OnlyDeletions and OnlyPending, if one is set, say that only such versions are needed: deletions, and the last
+	// versions of objects whose deletions have begun. A source may pass others, too.
+	OnlyDeletions, OnlyPending bool
 
 	// from and limit ask for a page. Only ReadPage sets them, because a source may still pass all versions.
 	from  string

@@ -52,6 +52,8 @@ func (s *Store) Read(ctx context.Context, q Query, fn func(Version) error) (Peri
 	query.Changed = q.Changed
 	query.Withheld = q.Withheld
 	query.NoValues = q.Detail == NoValue
+	query.OnlyDeletions = q.OnlyDeletions
+	query.OnlyLast = q.OnlyPending
 	next, err := s.store.CutPage(ctx, &query, q.limit, nil)
 	if err != nil {
 		return p, err

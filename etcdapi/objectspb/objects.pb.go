@@ -313,12 +313,16 @@ type VersionsRequest struct {
 	// Ranges in the order of their keys, which do not overlap. The user needs the permission to read each one, and the
 	// Period is that of the range whose history begins last. A page can only be of a single range.
 	//
-	// A member before 0.7.0 ignores this field and the next two. Leave key empty, so that such a member sends no version.
+	// A member before 0.7.0 ignores this field and the later ones. Leave key empty, so that such a member sends no version.
 	Ranges []*KeyRange `protobuf:"bytes,9,rep,name=ranges,proto3" json:"ranges,omitempty"`
 	Detail Detail      `protobuf:"varint,10,opt,name=detail,proto3,enum=keelson.objects.v1.Detail" json:"detail,omitempty"`
 	// Replace the data and the annotations of Secrets by digests, which only tell whether a value has changed. A Watch
 	// does the same if its stream has the header "keelson-mask-secrets". An encrypted value is sent as it is.
-	MaskSecrets   bool `protobuf:"varint,11,opt,name=mask_secrets,json=maskSecrets,proto3" json:"mask_secrets,omitempty"`
+	MaskSecrets bool `protobuf:"varint,11,opt,name=mask_secrets,json=maskSecrets,proto3" json:"mask_secrets,omitempty"`
+	// If one of these is set, only such versions are sent: deletions, and the versions at the end of the period of objects
+	// that have a deletionTimestamp. The member can't tell that of an encrypted object, and sends it.
+	OnlyDeletions bool `protobuf:"varint,12,opt,name=only_deletions,json=onlyDeletions,proto3" json:"only_deletions,omitempty"`
+	OnlyPending   bool `protobuf:"varint,13,opt,name=only_pending,json=onlyPending,proto3" json:"only_pending,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -426,6 +430,20 @@ func (x *VersionsRequest) GetDetail() Detail {
 func (x *VersionsRequest) GetMaskSecrets() bool {
 	if x != nil {
 		return x.MaskSecrets
+	}
+	return false
+}
+
+func (x *VersionsRequest) GetOnlyDeletions() bool {
+	if x != nil {
+		return x.OnlyDeletions
+	}
+	return false
+}
+
+func (x *VersionsRequest) GetOnlyPending() bool {
+	if x != nil {
+		return x.OnlyPending
 	}
 	return false
 }
@@ -976,7 +994,7 @@ const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
 	"\aobjects\x18\x04 \x01(\x03R\aobjects\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12#\n" +
 	"\rhistory_bytes\x18\x06 \x01(\x03R\fhistoryBytes\x12\x1a\n" +
-	"\bwatchers\x18\a \x01(\x03R\bwatchers\"\x98\x03\n" +
+	"\bwatchers\x18\a \x01(\x03R\bwatchers\"\xe2\x03\n" +
 	"\x0fVersionsRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
 	"\trange_end\x18\x02 \x01(\fR\brangeEnd\x120\n" +
@@ -989,7 +1007,9 @@ const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
 	"\x06ranges\x18\t \x03(\v2\x1c.keelson.objects.v1.KeyRangeR\x06ranges\x122\n" +
 	"\x06detail\x18\n" +
 	" \x01(\x0e2\x1a.keelson.objects.v1.DetailR\x06detail\x12!\n" +
-	"\fmask_secrets\x18\v \x01(\bR\vmaskSecrets\"9\n" +
+	"\fmask_secrets\x18\v \x01(\bR\vmaskSecrets\x12%\n" +
+	"\x0eonly_deletions\x18\f \x01(\bR\ronlyDeletions\x12!\n" +
+	"\fonly_pending\x18\r \x01(\bR\vonlyPending\"9\n" +
 	"\bKeyRange\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
 	"\trange_end\x18\x02 \x01(\fR\brangeEnd\"B\n" +

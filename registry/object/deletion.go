@@ -44,6 +44,16 @@ func DeletionOf(value []byte) (d Deletion, err error) {
 	return d, nil
 }
 
+// MayBePending is false if a value is known to have no deletionTimestamp. It is quick for most values.
+func MayBePending(value []byte) bool {
+	hasNames := bytes.HasPrefix(value, []byte("{")) || bytes.HasPrefix(value, cborPrefix)
+	if hasNames && !bytes.Contains(value, []byte("deletionTimestamp")) {
+		return false
+	}
+	d, err := DeletionOf(value)
+	return d.Marked || err != nil
+}
+
 func deletionOfProtobuf(unknown []byte) (d Deletion, err error) {
 	meta, err := metadataOf(unknown)
 	for err == nil && len(meta) > 0 {

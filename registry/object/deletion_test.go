@@ -54,15 +54,18 @@ func TestDeletionOf(t *testing.T) {
 			if got, err := DeletionOf(stored); got != want || err != nil {
 				t.Errorf("%s in %d bytes: %+v, %v", encoding, len(stored), got, err)
 			}
+			if !MayBePending(stored) {
+				t.Errorf("%s in %d bytes is not pending", encoding, len(stored))
+			}
 		}
 	}
 	for encoding, value := range encodings(t) {
-		if got, err := DeletionOf(value); got != (Deletion{Bytes: len(value)}) || err != nil {
+		if got, err := DeletionOf(value); got != (Deletion{Bytes: len(value)}) || err != nil || MayBePending(value) {
 			t.Errorf("%s without a mark: %+v, %v", encoding, got, err)
 		}
 	}
 	for value, want := range map[string]error{"k8s:enc:aescbc:v1:key:?": ErrEncrypted, "text": ErrNoObject, "k8s\x00\xff": ErrNoObject} {
-		if _, err := DeletionOf([]byte(value)); !errors.Is(err, want) {
+		if _, err := DeletionOf([]byte(value)); !errors.Is(err, want) || !MayBePending([]byte(value)) {
 			t.Errorf("%q: %v", value, err)
 		}
 	}

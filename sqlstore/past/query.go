@@ -33,6 +33,9 @@ type Query struct {
 	Withheld bool
 	// NoValues says that the caller needs no value, and the time only of deletions.
 	NoValues bool
+	// OnlyDeletions and OnlyLast, if one is set, select only such versions: deletions, and the versions that the store
+	// still has and that were current at Until.
+	OnlyDeletions, OnlyLast bool
 
 	// ranges, unless it is nil, has the parts of the range that are selected. QueryOf sets it.
 	ranges []Range
@@ -43,8 +46,10 @@ var ErrDeleted = errors.New("past: versions were deleted while they were read")
 
 // Selects says whether a version of a key in the range is selected. Its Revision, Tombstone and End count.
 func (q *Query) Selects(v *Version) bool {
+	isLast := !v.Tombstone && (v.End == 0 || v.End > q.Until)
+	isWanted := (q.OnlyDeletions && v.Tombstone) || (q.OnlyLast && isLast)
 	switch {
-	case v.Revision > q.Until:
+	case v.Revision > q.Until, (q.OnlyDeletions || q.OnlyLast) && !isWanted:
 		return false
 	case v.Tombstone:
 		return v.Revision > q.Since
@@ -96,6 +101,9 @@ func (q *Query) end() []byte {
 //
 // Stubs come last, so that a version with its content comes before its stub.
 func (s *Store) Versions(ctx context.Context, q Query, admit func(bytes int64) error, fn func(v Version) error) error {
+	if q.OnlyLast && !q.OnlyDeletions {
+		return nil
+	}
 	if !q.Withheld {
 		return s.kept(ctx, &q, byAge, admit, fn)
 	}

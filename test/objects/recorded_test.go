@@ -198,3 +198,30 @@ func TestCostDependsOnTheMistake(t *testing.T) {
 		}
 	}
 }
+
+// TestBusyNeighbours covers that the writes of other objects around the time of a deletion are not sent.
+func TestBusyNeighbours(t *testing.T) {
+	t.Parallel()
+	server := harness.Start(t, harness.Keelson, harness.Options{})
+	m := mistakesOn(t, server)
+	m.namespace("")
+	m.defineMany(0, 1)
+	const key = "/registry/deployments/attic/web"
+	m.put(key, "kubectl", strings.ReplaceAll(deployment("nginx", 1, 1), "shop", "attic"))
+	m.remove(key)
+	for i := range 4 {
+		m.object("ConfigMap", "busy", "", fmt.Sprintf("a: '%d'", i))
+		m.put("/registry/g0.example.com/things/shop/busy", "operator", "{apiVersion: g0.example.com/v1, kind: Thing0, metadata: {name: busy}}")
+		if i == 2 {
+			m.compact()
+		}
+	}
+	recorder := harness.StartRecorder(t, server)
+	for _, line := range []string{"undelete deploy/web -n attic", "undelete --since rev:4"} {
+		out, errs, code := run(t, append(strings.Fields(line), "--prefix=/registry", "--endpoints="+recorder.Endpoint())...)
+		// The check of the prefix lists the first keys of the store.
+		if sent := recorder.Take(); code != 0 || strings.Count(sent, "/busy") > 2 {
+			t.Errorf("keelsonctl %s: exit code %d after %d busy keys\n%s%s", line, code, strings.Count(sent, "/busy"), out, errs)
+		}
+	}
+}

@@ -37,6 +37,7 @@ func (p *planInput) warningOfElsewhere(ctx context.Context, steps []*undo.Step) 
 		return ""
 	}
 	q := versions.Query{Since: since, Until: p.until, Changed: since != versions.Newest, Withheld: true, Detail: versions.NoValue}
+	q.OnlyDeletions = q.Changed && !p.scope.Reverts
 	found := map[string]bool{}
 	err := p.readElsewhere(ctx, q, func(v versions.Version) error {
 		isInside := namespaces[path.Base(path.Dir(v.Key))] || (namespaces[""] && v.Object.Namespace != "")

@@ -5,6 +5,7 @@ package revert
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -23,8 +24,9 @@ type links struct {
 	// isUnreadable says that a version is encrypted, or that its content is lost. Such an object may have any owner.
 	isUnreadable bool
 	// isLinked says that a chain of owner references connects the object with one in the plan.
-	isLinked  bool
-	isFetched bool
+	isLinked bool
+	// isComplete says that the links of all versions were read, and isFetched that the whole versions were.
+	isComplete, isFetched bool
 }
 
 func (l *links) add(v versions.Version) {
@@ -54,17 +56,42 @@ func withUID(all []types.UID, uid types.UID) []types.UID {
 // fetchLinked adds those found objects that may be dependents or owners of the objects that were read. Pending
 // deletions are only related to the plan.
 func (p *planInput) fetchLinked(ctx context.Context, results []*queryResult) error {
+	hasOthers := func(res *queryResult) bool {
+		return slices.ContainsFunc(slices.Collect(maps.Keys(res.found)), func(key string) bool { return p.objects.Histories[key] == nil })
+	}
+	if !slices.ContainsFunc(results, hasOthers) {
+		return nil
+	}
+	for _, res := range results {
+		if err := p.readLinks(ctx, res); err != nil {
+			return err
+		}
+	}
 	p.markLinked(results)
 	for _, res := range results {
 		if err := p.fetch(ctx, res, func(l *links) bool { return l.isLinked || l.isUnreadable }); err != nil {
 			return err
 		}
 		pending := res.keys(func(l *links) bool { return l.isPending && !l.isFetched })
-		if err := p.readKeys(ctx, p.Source, res.Selection, pending); err != nil {
+		if err := p.readKeys(ctx, res.Selection, pending); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// readLinks reads the links of all versions of the found objects.
+func (p *planInput) readLinks(ctx context.Context, res *queryResult) error {
+	q := p.queryOf(res, versions.Links)
+	if q.Keys = res.keys(func(l *links) bool { return !l.isComplete }); len(q.Keys) == 0 {
+		return nil
+	}
+	_, err := p.Source.Read(ctx, q, func(v versions.Version) error {
+		res.found[v.Key].add(v)
+		res.found[v.Key].isComplete = true
+		return nil
+	})
+	return err
 }
 
 // markLinked follows the owner references of the objects that were read, in both directions.

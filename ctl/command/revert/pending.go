@@ -68,9 +68,9 @@ func (p *planInput) readPending(ctx context.Context, incident *undo.Version) err
 		switch {
 		case !h.IsPending():
 		case h.Is(undo.Namespaces):
-			err = p.readAllIn(ctx, h.Object.Name, isPending)
+			err = p.readPendingInNamespace(ctx, h.Object.Name)
 		case h.Is(undo.CRDs):
-			err = p.readChosen(ctx, p.Source, versions.Query{Selection: p.objectsOfCRD(h.Object.Name), Since: versions.Newest}, isPending)
+			err = p.readPendingOf(ctx, p.objectsOfCRD(h.Object.Name), versions.Newest)
 		}
 		if err != nil {
 			return err
@@ -79,7 +79,20 @@ func (p *planInput) readPending(ctx context.Context, incident *undo.Version) err
 	return p.readDependents(ctx)
 }
 
-func isPending(l *links) bool { return l.isPending }
+// readPendingOf reads those of the selected objects whose deletions have been pending since a point in time, or all
+// that are pending if that is the newest revision.
+func (p *planInput) readPendingOf(ctx context.Context, s versions.Selection, since versions.Moment) error {
+	q := versions.Query{Selection: s, Since: since, Changed: since != versions.Newest, OnlyPending: true}
+	return p.readChosen(ctx, q, func(l *links) bool { return l.isPending })
+}
+
+func (p *planInput) readPendingInNamespace(ctx context.Context, namespace string) error {
+	s, err := p.allIn(ctx, namespace)
+	if err != nil {
+		return err
+	}
+	return p.readPendingOf(ctx, s, versions.Newest)
+}
 
 // readPendingSince reads the custom resources, namespaces and CRDs whose deletions have begun since an incident.
 func (p *planInput) readPendingSince(ctx context.Context, incident *undo.Version) error {
@@ -95,20 +108,16 @@ func (p *planInput) readPendingSince(ctx context.Context, incident *undo.Version
 		isContainer := r == manifest.Namespaces.Resource || r == manifest.Definitions.Resource
 		return !isContainer && nature.OfResource(r.Group, r.Plural) != nature.Custom
 	})}
-	return p.readChosen(ctx, p.ownSource(), versions.Query{Selection: s, Since: since, Changed: true}, isPending)
+	return p.readPendingOf(ctx, s, since)
 }
 
-// readAllIn reads the present objects of a namespace, or of all, that are wanted.
-func (p *planInput) readAllIn(ctx context.Context, namespace string, wanted func(*links) bool) error {
+// allIn selects the present objects of a namespace, or of all, apart from Events and Leases.
+func (p *planInput) allIn(ctx context.Context, namespace string) (versions.Selection, error) {
 	resources, err := p.Resources(ctx, versions.Newest)
-	if err != nil {
-		return err
-	}
 	resources = slices.DeleteFunc(resources, func(r registry.Resource) bool {
 		return history.IsEventOrLease(r.Plural) || (namespace != "" && !r.Namespaced)
 	})
-	s := versions.Selection{Prefix: p.Prefix, Group: resources, Namespace: namespace}
-	return p.readChosen(ctx, p.Source, versions.Query{Selection: s, Since: versions.Newest}, wanted)
+	return versions.Selection{Prefix: p.Prefix, Group: resources, Namespace: namespace}, err
 }
 
 // ownSource is the source without the backups that revert has joined to it.
@@ -137,7 +146,11 @@ func (p *planInput) readDependents(ctx context.Context) error {
 		return slices.ContainsFunc(l.owners, func(uid types.UID) bool { return owners[uid] })
 	}
 	for namespace := range namespaces {
-		if err := p.readAllIn(ctx, namespace, isOwned); err != nil {
+		s, err := p.allIn(ctx, namespace)
+		if err != nil {
+			return err
+		}
+		if err := p.readChosen(ctx, versions.Query{Selection: s, Since: versions.Newest}, isOwned); err != nil {
 			return err
 		}
 	}

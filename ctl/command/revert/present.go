@@ -96,10 +96,10 @@ func (p *planInput) readRelated(ctx context.Context, from versions.Source, q ver
 }
 
 // readChosen adds those of the selected objects that still exist and are wanted, as they are now.
-func (p *planInput) readChosen(ctx context.Context, from versions.Source, q versions.Query, wanted func(*links) bool) error {
+func (p *planInput) readChosen(ctx context.Context, q versions.Query, wanted func(*links) bool) error {
 	var keys []string
 	q.Detail = versions.Links
-	_, err := from.Read(ctx, q, func(v versions.Version) error {
+	_, err := p.ownSource().Read(ctx, q, func(v versions.Version) error {
 		var l links
 		if l.add(v); v.Next == 0 && wanted(&l) {
 			keys = append(keys, v.Key)
@@ -110,16 +110,16 @@ func (p *planInput) readChosen(ctx context.Context, from versions.Source, q vers
 		return err
 	}
 	slices.Sort(keys)
-	return p.readKeys(ctx, from, q.Selection, keys)
+	return p.readKeys(ctx, q.Selection, keys)
 }
 
 // readKeys adds some of the selected objects, as they are now. The keys are in order.
-func (p *planInput) readKeys(ctx context.Context, from versions.Source, s versions.Selection, keys []string) error {
+func (p *planInput) readKeys(ctx context.Context, s versions.Selection, keys []string) error {
 	if len(keys) == 0 {
 		return nil
 	}
 	s.Keys = keys
-	_, err := p.readRelated(ctx, from, versions.Query{Selection: s, Since: versions.Newest})
+	_, err := p.readRelated(ctx, p.ownSource(), versions.Query{Selection: s, Since: versions.Newest})
 	return err
 }
 

@@ -43,8 +43,7 @@ type queryResult struct {
 	since     versions.Moment
 	histories map[string]*undo.KeyHistory
 	// found has the objects that a search has found, by their keys. Only those that the plan needs get histories.
-	found  map[string]*links
-	search versions.Query
+	found map[string]*links
 	// then and until find the revisions of the point in time and of --until. Each is nil if there is none.
 	then, until *resolved
 	// tried is how many backups were asked for what the history lacks, and filled the oldest one that was added.
@@ -70,8 +69,7 @@ func (res *queryResult) lacksCrowded() bool {
 
 func isCovered(p versions.Period) bool { return max(p.Since, 1) >= p.Named }
 
-// search finds the selected objects that were deleted after a point in time, or whose deletion has begun. It reads only
-// their links, because most versions are of objects that still exist.
+// search finds the selected objects that were deleted after a point in time, or whose deletion has begun.
 func (p *planInput) search(ctx context.Context, s versions.Selection, since versions.Moment) (*queryResult, error) {
 	id := keyOf(s, since)
 	if res := p.results[id]; res != nil {
@@ -79,9 +77,11 @@ func (p *planInput) search(ctx context.Context, s versions.Selection, since vers
 	}
 	res := &queryResult{Selection: s, since: since, histories: map[string]*undo.KeyHistory{}, found: map[string]*links{}}
 	assumesAll := p.assumesAll()
-	res.search = versions.Query{Selection: s, Since: since, Changed: !assumesAll && s.Name == "", Withheld: true, Detail: versions.Links}
+	q := p.queryOf(res, versions.Links)
+	q.OnlyDeletions = !assumesAll
+	q.OnlyPending = !assumesAll
 	var err error
-	res.Period, err = p.Source.Read(ctx, res.search, func(v versions.Version) error {
+	res.Period, err = p.Source.Read(ctx, q, func(v versions.Version) error {
 		if res.found[v.Key] == nil {
 			res.found[v.Key] = &links{}
 		}
@@ -103,6 +103,12 @@ func (p *planInput) search(ctx context.Context, s versions.Selection, since vers
 	return res, p.finishResult(ctx, res)
 }
 
+// queryOf returns the query for the versions of a search.
+func (p *planInput) queryOf(res *queryResult, detail versions.Detail) versions.Query {
+	isChanged := !p.assumesAll() && res.Name == ""
+	return versions.Query{Selection: res.Selection, Since: res.since, Changed: isChanged, Withheld: true, Detail: detail, Masked: p.masksSecrets()}
+}
+
 // assumesAll says whether all objects count as deleted, because a snapshot does not tell what exists now. With a point
 // in time, only the deletions in a WAL archive count.
 func (p *planInput) assumesAll() bool {
@@ -122,9 +128,7 @@ func (p *planInput) fetchAll(ctx context.Context, results ...*queryResult) error
 
 // fetch adds the versions of the found objects that are wanted.
 func (p *planInput) fetch(ctx context.Context, res *queryResult, wanted func(*links) bool) error {
-	q := res.search
-	q.Detail = versions.Whole
-	q.Masked = p.masksSecrets()
+	q := p.queryOf(res, versions.Whole)
 	q.Keys = res.keys(func(l *links) bool { return !l.isFetched && wanted(l) })
 	if len(q.Keys) == 0 {
 		return nil

@@ -120,42 +120,33 @@ func (p *planInput) hintOnOthers(ctx context.Context, steps, planned []*undo.Ste
 		return ""
 	}
 	q := versions.Query{
-		Selection: versions.Selection{Prefix: p.Prefix, Except: records()}, Changed: true, Withheld: true, Detail: versions.NoValue,
+		Selection: versions.Selection{Prefix: p.Prefix, Except: records()}, Changed: true, Withheld: true,
 		Since: versions.Moment{Time: n.first.Add(-nearRelated)}, Until: versions.Moment{Time: n.last.Add(nearRelated)},
 	}
 	if _, err := source.PeriodAt(ctx, p.Source, q, q.Until); err != nil { // a file may end before that time
 		q.Until = versions.Moment{}
 	}
-	deletions := map[string]versions.Version{}
-	newest := map[string]int64{} // a compacted deletion does not know the next write of its key
-	_, err := p.Source.Read(ctx, q, func(v versions.Version) error {
-		if v.Revision < newest[v.Key] {
-			return nil
-		}
-		newest[v.Key] = v.Revision
-		delete(deletions, v.Key)
-		isStillDeleted := v.Deleted && v.Next == 0
-		if isStillDeleted && !v.Earlier && v.Revision > n.created { // describe would stop before an earlier one
-			deletions[v.Key] = v
-		}
-		return nil
-	})
-	maps.DeleteFunc(deletions, func(key string, v versions.Version) bool { return p.scope.Excludes(undo.NewKeyHistory(key, v.Object)) })
-	if err == nil {
-		err = p.dropControlled(ctx, q, deletions)
-	}
-	leftOut := maps.Clone(deletions)
+	deletions, err := p.deletionsNear(ctx, q, n)
+	isPlanned := map[string]bool{}
 	for _, s := range steps {
-		delete(leftOut, s.Key)
+		isPlanned[s.Key] = true
 	}
-	if err != nil || len(leftOut) == 0 {
+	leftOut := func() map[string]versions.Version {
+		others := maps.Clone(deletions)
+		maps.DeleteFunc(others, func(key string, _ versions.Version) bool { return isPlanned[key] })
+		return others
+	}
+	if err != nil || len(leftOut()) == 0 {
+		return ""
+	}
+	if err := p.dropIrrelevant(ctx, q, deletions); err != nil || len(leftOut()) == 0 {
 		return ""
 	}
 	others, err := p.readOthers(ctx, q, deletions)
 	if err != nil {
 		return ""
 	}
-	return n.describe(&p.scope, leftOut, slices.DeleteFunc(others, func(o *other) bool {
+	return n.describe(&p.scope, leftOut(), slices.DeleteFunc(others, func(o *other) bool {
 		lacksLabels := p.scope.Labels != nil && o.last != nil && !p.scope.Labels.Matches(labels.Set(o.last.Labels))
 		isAfterUntil := n.until != 0 && o.began > n.until
 		isYounger := o.created >= n.began
@@ -177,17 +168,33 @@ type other struct {
 	isSkipped bool
 }
 
-// dropControlled removes the deletions of objects that had a controller. A busy cluster deletes Pods all the time, and
-// their content need not be read.
-func (p *planInput) dropControlled(ctx context.Context, q versions.Query, deletions map[string]versions.Version) error {
-	if len(deletions) == 0 {
+// deletionsNear returns the last deletion of each key in the period of a query. A hint never names an object that was
+// deleted before the incident's last object was created.
+func (p *planInput) deletionsNear(ctx context.Context, q versions.Query, n *incident) (map[string]versions.Version, error) {
+	deletions := map[string]versions.Version{}
+	q.Detail = versions.NoValue
+	q.OnlyDeletions = true
+	_, err := p.Source.Read(ctx, q, func(v versions.Version) error {
+		isLater := v.Revision > max(n.created, deletions[v.Key].Revision)
+		if v.Deleted && isLater && !v.Earlier && !p.scope.Excludes(undo.NewKeyHistory(v.Key, v.Object)) {
+			deletions[v.Key] = v
+		}
 		return nil
-	}
+	})
+	maps.DeleteFunc(deletions, func(_ string, v versions.Version) bool { return v.Next != 0 })
+	return deletions, err
+}
+
+// dropIrrelevant removes the deletions of objects that had a controller, because a busy cluster deletes Pods all the
+// time. It also removes those of objects that exist again, which a compacted deletion does not tell.
+func (p *planInput) dropIrrelevant(ctx context.Context, q versions.Query, deletions map[string]versions.Version) error {
 	q.Keys = slices.Sorted(maps.Keys(deletions))
 	q.Detail = versions.Links
 	_, err := p.Source.Read(ctx, q, func(v versions.Version) error {
+		deletion := deletions[v.Key].Revision
 		o, err := manifest.Metadata(v.Value)
-		if err == nil && v.Next == deletions[v.Key].Revision && metav1.GetControllerOfNoCopy(o) != nil {
+		wasControlled := err == nil && v.Next == deletion && metav1.GetControllerOfNoCopy(o) != nil
+		if wasControlled || v.Revision > deletion {
 			delete(deletions, v.Key)
 		}
 		return nil
@@ -203,7 +210,6 @@ func (p *planInput) readOthers(ctx context.Context, q versions.Query, deletions 
 	}
 	marks := map[written]int64{} // by the creation of the object
 	q.Keys = slices.Sorted(maps.Keys(deletions))
-	q.Detail = versions.Whole
 	q.Masked = true
 	_, err := p.Source.Read(ctx, q, func(v versions.Version) error {
 		o := others[v.Key]
