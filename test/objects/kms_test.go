@@ -40,8 +40,9 @@ func TestDependentUnderKMS(t *testing.T) {
 	m, plugin := startMistakes(t), kmstest.New(t)
 	m.namespace("")
 	const secret = "/registry/secrets/attic/password"
+	owner := m.object("ConfigMap", "owner", "", "")
 	m.write(secret, string(plugin.Sealer()(secret, fmt.Sprintf(sealedSecret, "password"))))
-	m.remove(m.object("ConfigMap", "owner", "", ""))
+	m.remove(owner)
 	m.remove(secret)
 	const command = "undelete cm/owner -n attic"
 	flag := " --encryption-config " + plugin.Config("secrets")
