@@ -30,7 +30,6 @@ func TestRows(t *testing.T) {
 
 func TestMain(m *testing.M) {
 	restWindow = 50 * time.Millisecond
-	quietTime = 0
 	m.Run()
 }
 

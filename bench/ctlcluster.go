@@ -23,10 +23,6 @@ const (
 	shopObjects = 20
 )
 
-// quietTime separates the history from the mistakes. An undo looks at the minute before a mistake, and no real cluster
-// writes its whole history in that minute. The tests shorten it.
-var quietTime = 65 * time.Second
-
 // clusterObjects returns a cluster's Pods and custom resources, which are followed by its CRDs. Every fifth object is a
 // Pod. Only the CRDs of customKinds have objects.
 func clusterObjects(crds, count int) *objects {
@@ -95,7 +91,7 @@ func ageCluster(ctx context.Context, s *server) (measurement, error) {
 			return measurement{}, err
 		}
 	}
-	if err := errors.Join(s.pause(), s.resume(ctx), sleep(ctx, quietTime)); err != nil {
+	if err := errors.Join(s.pause(), s.resume(ctx)); err != nil {
 		return measurement{}, err
 	}
 	return s.withClient(1, func(c *client) (measurement, error) {
