@@ -27,10 +27,17 @@ func Changes(before, after *unstructured.Unstructured) []string {
 // repeat the path.
 const maxPath = 1024
 
+// shortPath is the length of a path up to which its values are first compared as a whole. That is much faster for the
+// parts that have not changed, but repeats the work at each level of those that have.
+const shortPath = 64
+
 // comparison collects the paths of changed fields. Its methods take the path of their values, and append to it.
 type comparison struct{ paths []string }
 
 func (c *comparison) values(path []byte, before, after any) {
+	if len(path) <= shortPath && equal(before, after) {
+		return
+	}
 	if len(path) <= maxPath {
 		switch b := before.(type) {
 		case map[string]any:
@@ -45,9 +52,24 @@ func (c *comparison) values(path []byte, before, after any) {
 			}
 		}
 	}
-	if !reflect.DeepEqual(before, after) {
+	if !equal(before, after) {
 		c.paths = append(c.paths, string(path))
 	}
+}
+
+// equal is reflect.DeepEqual without its allocations.
+func equal(a, b any) bool {
+	switch a := a.(type) {
+	case map[string]any:
+		b, ok := b.(map[string]any)
+		return ok && maps.EqualFunc(a, b, equal)
+	case []any:
+		b, ok := b.([]any)
+		return ok && slices.EqualFunc(a, b, equal)
+	case string:
+		return a == b
+	}
+	return reflect.DeepEqual(a, b)
 }
 
 // fields compares fields, or elements of a list. step returns the step to one in a path.

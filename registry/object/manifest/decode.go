@@ -124,7 +124,7 @@ func decode(value []byte, managedFields bool) (content map[string]any, err error
 	case bytes.HasPrefix(value, cborPrefix):
 		err = direct.Unmarshal(value, &content)
 	default:
-		err = json.Unmarshal(value, &content)
+		content, err = decodeJSON(value, managedFields)
 	}
 	return content, err
 }

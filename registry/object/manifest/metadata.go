@@ -5,12 +5,12 @@ package manifest
 
 import (
 	"bytes"
+	"encoding/json/v2"
 	"fmt"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer/cbor/direct"
-	"k8s.io/apimachinery/pkg/util/json"
 
 	"keelson.io/keelson/registry/object"
 )
@@ -37,7 +37,7 @@ func Metadata(value []byte) (*metav1.PartialObjectMetadata, error) {
 			err = runtime.DefaultUnstructuredConverter.FromUnstructured(content, o)
 		}
 	default:
-		err = json.Unmarshal(value, o)
+		err = json.Unmarshal(value, o, tolerantJSON)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", object.ErrNoObject, err)
