@@ -246,9 +246,10 @@ func (p *planner) deletionOf(h *KeyHistory) *deletion {
 	if !p.existedThen(first) {
 		return last
 	}
-	// A program has replaced its record before the mistake, which has taken the new one.
+	// A program has replaced its record before the mistake, which has taken the new one. A user who names the object
+	// means the one of the point in time.
 	isRecord := h.natureOf(first.lastChoice().known) != nature.Declared && !h.Is(PVCs)
-	if isRecord && !first.isCascaded() && last.isCascaded() {
+	if isRecord && !p.names(h) && !first.isCascaded() && last.isCascaded() {
 		return last
 	}
 	return first

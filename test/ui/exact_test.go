@@ -33,6 +33,7 @@ func (p *page) changeAt(revision int64) []string {
 	for i, text := range strings.Fields(p.text("#rows td:nth-child(2)")) {
 		if text == fmt.Sprint(revision) {
 			p.change(i + 1)
+			break
 		}
 	}
 	p.await("#change-about", fmt.Sprint("· revision ", revision))
@@ -97,20 +98,27 @@ func testTwoDeletions(p *page) {
 func testNamespaceDeletion(p *page) {
 	s := newStore(p.t)
 	var steps []int64
+	var replacement int64
 	for _, value := range []string{"good", "other"} {
 		namespace := object{"namespaces", "", "shop", "kubectl-create", nil}
 		settings := object{"configmaps", "shop", value, "kubectl-create", data(value)}
 		s.write(namespace.put())
 		s.write(settings.put())
+		record := object{"configmaps", "shop", "record", "operator", data("replaced")}
+		s.write(record.put())
+		replacement = s.write(record.remove())
+		record.content = data("last")
+		s.write(record.put())
 		namespace.content = fields{"metadata": fields{"deletionTimestamp": time.Now().UTC().Format(time.RFC3339)}}
-		steps = append(steps, s.write(namespace.put()), s.write(settings.remove()), s.write(namespace.remove()))
+		steps = append(steps, s.write(namespace.put()), s.write(settings.remove(), record.remove()), s.write(namespace.remove()))
 	}
 	p.visit(s)
 	good := result{"value: good", "value: other"}
 	p.check(p.changeAt(steps[0]), good)
-	p.check(p.changeAt(steps[1]), good, good)
+	p.check(p.changeAt(steps[1]), result{"value: last", ""}, good)
 	p.check(p.changeAt(steps[2]), good)
 	p.check(p.changeAt(steps[5]), result{"value: other", "value: good"})
+	p.check(p.changeAt(replacement), result{"value: replaced", "value: last"})
 }
 
 func testLaterChanges(p *page) {
@@ -145,8 +153,7 @@ func testScale(p *page) {
 	last := s.write(object{"events", "shop", "noise", "kubelet", nil}.put())
 	p.click("#load")
 	p.await("#about", fmt.Sprint("up to revision ", last))
-	p.check(p.period(unowned[1], last), result{})
-	p.await("#undo", "revert deployments.apps/api")
+	p.check(p.period(unowned[1], last), result{"-  replicas: 2\n+  replicas: 1", ""})
 	p.await("#rows", "spec.replicas", "(unknown)")
 }
 
