@@ -32,11 +32,13 @@ type Progress struct {
 	bar   *pb.ProgressBar // nil: not yet
 	start time.Time
 	last  time.Time
+	// hide ends the Status that stands in for the bar until something is done.
+	hide func()
 }
 
 // NewProgress begins a task of total bytes; 0 if the size is not known.
 func (a *Env) NewProgress(title string, total int64) *Progress {
-	p := &Progress{out: a.Err, title: title, total: total, tty: Terminal(a.Err), start: time.Now()}
+	p := &Progress{out: a.Err, title: title, total: total, tty: Terminal(a.Err), start: time.Now(), hide: func() {}}
 	p.last = p.start
 	return p
 }
@@ -45,6 +47,7 @@ func (a *Env) NewProgress(title string, total int64) *Progress {
 func (a *Env) NewCount(title string, total int64) *Progress {
 	p := a.NewProgress(title, total)
 	p.count = true
+	p.hide = a.NewStatus(title, "").Show()
 	return p
 }
 
@@ -73,6 +76,7 @@ func (p *Progress) set(done int64) {
 		if now.Sub(p.start) < barDelay {
 			return
 		}
+		p.hide()
 		EraseStatus()
 		if p.bar == nil {
 			p.bar = pb.Full.New(0).SetTotal(p.total).Set(pb.Bytes, !p.count).Set("prefix", p.title+" ").SetWriter(p.tty).Start()
@@ -104,6 +108,7 @@ func (p *Progress) line(now time.Time) {
 
 // Finish ends the report. It leaves a bar on the terminal, and writes nothing in a pipe: the command's result follows.
 func (p *Progress) Finish() {
+	p.hide()
 	if p.bar != nil {
 		p.bar.Finish()
 	}

@@ -6,6 +6,7 @@ package cli
 import (
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,98 +15,105 @@ import (
 )
 
 const (
-	// statusInterval is the time between two updates of a Status.
+	// statusInterval is the time between two updates of the line.
 	statusInterval = 200 * time.Millisecond
-	// statusPause is how long a Status may be without a task before the next task counts as new work.
+	// statusPause is how long there may be no task before the next task counts as new work.
 	statusPause = 2 * time.Second
 	// eraseLine clears the cursor's line, and goes to its beginning.
-	eraseLine = "\r\x1b[K"
+	eraseLine = "\r" + clearLine
 )
 
-// Status is a line on a terminal that shows that a command is still working. It is for work of an unknown size, which
-// may consist of many short tasks. The line appears when the terminal has been silent for a second, and any other
-// output erases it. A pipe or a log gets no such line.
+// Status is a kind of work whose size is not known, and which may consist of many short tasks. One line on a terminal
+// shows the newest task. The line appears when the terminal has been silent for a second, and any other output erases
+// it. A pipe or a log gets no such line.
 type Status struct {
 	tty         *os.File // nil: no line
 	title, unit string
 	count       atomic.Int64
-
-	// screen.mu guards the rest.
-	tasks        int
-	began, ended time.Time
-	timer        *time.Timer // nil while the line is not updated
 }
 
-// screen is the terminal of the process, which all output shares.
-var screen struct {
-	mu      sync.Mutex
-	status  *os.File // that has the line of a Status, or nil
-	written time.Time
+// statusLine is shared by all tasks and all output, because a process has one terminal.
+var statusLine struct {
+	mu    sync.Mutex
+	tasks []*Status
+	// began is when the work began, ended when its last task did, and written when other output was last written.
+	began, ended, written time.Time
+	timer                 *time.Timer // nil while the line is not updated
+	shownOn               *os.File    // nil while there is no line
 }
 
-// EraseStatus makes room for other output, or for the shell's prompt.
-func EraseStatus() {
-	screen.mu.Lock()
-	defer screen.mu.Unlock()
-	eraseStatus()
-	screen.written = time.Now()
-}
-
-// eraseStatus needs screen.mu.
-func eraseStatus() {
-	if screen.status != nil {
-		_, _ = screen.status.WriteString(eraseLine) // a command does not fail because nobody reads this
-		screen.status = nil
-	}
-}
-
-// NewStatus returns a Status without a task. unit names what Add counts.
+// NewStatus returns a Status without a task. unit names what Add counts, and is empty if nothing is counted.
 func (a *Env) NewStatus(title, unit string) *Status {
 	return &Status{tty: Terminal(a.Err), title: title, unit: unit}
 }
 
+// Waiting shows what the command is waiting for, until done is called.
+func (a *Env) Waiting(what string) (done func()) { return a.NewStatus("waiting for "+what, "").Show() }
+
 // Add counts what is done.
 func (s *Status) Add(n int64) { s.count.Add(n) }
 
-// Show begins a task, and returns the function that ends it.
+// Show begins a task, and returns the function that ends it. That function may be called again.
 func (s *Status) Show() (done func()) {
 	if s.tty == nil {
 		return func() {}
 	}
-	screen.mu.Lock()
-	defer screen.mu.Unlock()
-	if s.tasks == 0 && time.Since(s.ended) > statusPause {
-		s.began = time.Now()
+	statusLine.mu.Lock()
+	defer statusLine.mu.Unlock()
+	if len(statusLine.tasks) == 0 && time.Since(statusLine.ended) > statusPause {
+		statusLine.began = time.Now()
 		s.count.Store(0)
 	}
-	s.tasks++
-	if s.timer == nil {
-		s.timer = time.AfterFunc(statusInterval, s.update)
+	statusLine.tasks = append(statusLine.tasks, s)
+	if statusLine.timer == nil {
+		statusLine.timer = time.AfterFunc(statusInterval, updateStatus)
 	}
-	return s.endTask
+	return sync.OnceFunc(s.endTask)
 }
 
 // endTask leaves the line until the next update, so that it does not flicker between two tasks.
 func (s *Status) endTask() {
-	screen.mu.Lock()
-	defer screen.mu.Unlock()
-	s.tasks--
-	s.ended = time.Now()
+	statusLine.mu.Lock()
+	defer statusLine.mu.Unlock()
+	i := slices.Index(statusLine.tasks, s)
+	statusLine.tasks = slices.Delete(statusLine.tasks, i, i+1)
+	statusLine.ended = time.Now()
 }
 
-func (s *Status) update() {
-	screen.mu.Lock()
-	defer screen.mu.Unlock()
-	if s.tasks == 0 {
+func updateStatus() {
+	statusLine.mu.Lock()
+	defer statusLine.mu.Unlock()
+	if len(statusLine.tasks) == 0 {
 		eraseStatus()
-		s.timer = nil
+		statusLine.timer = nil
 		return
 	}
-	s.timer.Reset(statusInterval)
-	if time.Since(s.began) < barDelay || time.Since(screen.written) < barDelay {
+	statusLine.timer.Reset(statusInterval)
+	passed := time.Since(statusLine.began)
+	if passed < barDelay || time.Since(statusLine.written) < barDelay {
 		return
 	}
-	line := fmt.Sprintf("%s: %s %s, %v", s.title, humanize.Comma(s.count.Load()), s.unit, time.Since(s.began).Truncate(time.Second))
-	_, _ = s.tty.WriteString(eraseLine + line + "\r")
-	screen.status = s.tty
+	s := statusLine.tasks[len(statusLine.tasks)-1]
+	text := s.title
+	if s.unit != "" {
+		text += fmt.Sprintf(": %s %s", humanize.Comma(s.count.Load()), s.unit)
+	}
+	_, _ = fmt.Fprintf(s.tty, "%s%s (%v)\r", eraseLine, text, passed.Truncate(time.Second))
+	statusLine.shownOn = s.tty
+}
+
+// EraseStatus makes room for other output, or for the shell's prompt.
+func EraseStatus() {
+	statusLine.mu.Lock()
+	defer statusLine.mu.Unlock()
+	eraseStatus()
+	statusLine.written = time.Now()
+}
+
+// eraseStatus needs statusLine.mu.
+func eraseStatus() {
+	if statusLine.shownOn != nil {
+		_, _ = statusLine.shownOn.WriteString(eraseLine) // a command does not fail because nobody reads this
+		statusLine.shownOn = nil
+	}
 }

@@ -38,13 +38,16 @@ func TestStatus(t *testing.T) {
 			done()
 		}
 		done := s.Show()
-		after(250*time.Millisecond, eraseLine+"reading: 1,800 versions, 1s\r")
+		after(250*time.Millisecond, eraseLine+"reading: 1,800 versions (1s)\r")
 		if _, err := (Streams{Err: terminal}).Guarded().Err.Write([]byte("warning\n")); err != nil {
 			t.Fatal(err)
 		}
 		after(900*time.Millisecond, eraseLine+"warning\n")
-		after(200*time.Millisecond, eraseLine+"reading: 1,800 versions, 2s\r")
+		after(200*time.Millisecond, eraseLine+"reading: 1,800 versions (2s)\r")
+		waited := (&Status{tty: terminal, title: "waiting"}).Show()
+		after(200*time.Millisecond, eraseLine+"waiting (2s)\r")
 		done()
+		waited()
 		after(time.Minute, eraseLine)
 	})
 }

@@ -116,6 +116,7 @@ func (c *command) makePlan(ctx context.Context, args []string, since point, scop
 
 // read reads what the plan needs, and makes it. backupFlags say where the backups are.
 func (c *command) read(ctx context.Context, w *work, backupFlags *options, args []string, since point) error {
+	defer c.NewStatus("planning", "").Show()()
 	backups, err := openFallback(ctx, w.planInput, backupFlags)
 	if err != nil {
 		return err
