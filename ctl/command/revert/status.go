@@ -38,15 +38,28 @@ func (c *creator) restoreStatus(ctx context.Context, s *undo.Step, r kube.Resour
 		live, err = c.UpdateStatus(ctx, r, live, undo.Undeleter)
 		return err
 	})
+	if err == nil {
+		err = checkStatus(status, live)
+	}
 	if err != nil {
+		if !isTransient(err) {
+			s.Reason = "" // it has promised the status
+		}
 		return nil, fmt.Errorf("the object was created, but its status could not be written: %w. Keep its operator stopped", err)
 	}
-	stored, _, _ := unstructured.NestedMap(live.Object, "status")
-	if differ := (&fields.Shape{}).Changed(status, stored); len(differ) > 0 {
-		s.Unmet = true
-		s.Note("kube-apiserver stored a different status for " + differ.Names())
-	}
 	return live, nil
+}
+
+// checkStatus returns an error if kube-apiserver has dropped or changed a part of a status. It may add defaults.
+func checkStatus(wanted map[string]any, live *unstructured.Unstructured) error {
+	stored, _, _ := unstructured.NestedMap(live.Object, "status")
+	shape := &fields.Shape{}
+	differ := shape.Changed(wanted, stored)
+	added := shape.Removed(wanted, differ)
+	if lost := differ.Where(func(p fields.Path) bool { return !added.Touches(p) }); len(lost) > 0 {
+		return fmt.Errorf("kube-apiserver stored a different value for %s", lost.Names())
+	}
+	return nil
 }
 
 // hasOldStatus says whether an interrupted command has written the status already. The operator may have gone on since.
