@@ -56,7 +56,13 @@ func PastNeeds(objects *Objects, scope Scope) Past {
 			past.Contents = append(past.Contents, Area{Namespace: t.Name})
 		}
 	}
-	for _, d := range p.asked {
+	containers := slices.Clone(p.asked)
+	for _, h := range p.histories { // a namespace may also have gone with its owner
+		if d := p.selected[h]; d != nil && d.isContainer() && !p.covers(h) {
+			containers = append(containers, d)
+		}
+	}
+	for _, d := range containers {
 		if d.Is(Namespaces) {
 			past.Contents = append(past.Contents, Area{Namespace: d.Object.Name, After: d.emptiedAfter()})
 		} else if d.Is(CRDs) {

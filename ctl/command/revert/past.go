@@ -93,14 +93,9 @@ func (p *planInput) readDeletions(ctx context.Context) ([]undo.MissingContent, e
 		return nil, err
 	}
 	needs := undo.PastNeeds(&p.objects, p.scope)
-	for _, area := range needs.Contents {
-		results, err := p.searchArea(ctx, area)
-		if err != nil {
-			return nil, err
-		}
-		if err := p.fetchAll(ctx, results...); err != nil {
-			return nil, err
-		}
+	isRead := map[undo.Area]bool{}
+	if err := p.readContents(ctx, needs.Contents, isRead); err != nil {
+		return nil, err
 	}
 	if needs.Dependents != nil {
 		results, err := p.searchArea(ctx, *needs.Dependents)
@@ -112,6 +107,10 @@ func (p *planInput) readDeletions(ctx context.Context) ([]undo.MissingContent, e
 		if err := p.fetchLinked(ctx, results); err != nil {
 			return nil, err
 		}
+		// A dependent may be a namespace or a CRD, whose objects have no reference to it.
+		if err := p.readContents(ctx, undo.PastNeeds(&p.objects, p.scope).Contents, isRead); err != nil {
+			return nil, err
+		}
 	}
 	needs = undo.PastNeeds(&p.objects, p.scope)
 	if err := p.readContainers(ctx); err != nil {
@@ -121,6 +120,24 @@ func (p *planInput) readDeletions(ctx context.Context) ([]undo.MissingContent, e
 		return needs.Missing, p.readNeeded(ctx, p.builtin(undo.PVs, ""))
 	}
 	return needs.Missing, nil
+}
+
+// readContents reads all deletions in those of some areas that were not read before.
+func (p *planInput) readContents(ctx context.Context, areas []undo.Area, isRead map[undo.Area]bool) error {
+	for _, area := range areas {
+		if isRead[area] {
+			continue
+		}
+		isRead[area] = true
+		results, err := p.searchArea(ctx, area)
+		if err != nil {
+			return err
+		}
+		if err := p.fetchAll(ctx, results...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readArguments reads the deletions that the arguments of undelete cover.
