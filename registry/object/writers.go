@@ -5,7 +5,7 @@ package object
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"hash/maphash"
 	"slices"
@@ -46,7 +46,7 @@ func Entries(value []byte) (entries []Entry, err error) {
 	case bytes.HasPrefix(value, cborPrefix):
 		entries, err = entriesOf[cbor.RawMessage](value, cborMode.Unmarshal)
 	default:
-		entries, err = entriesOf[json.RawMessage](value, json.Unmarshal)
+		entries, err = entriesOf[jsontext.Value](value, inJSON.unmarshal)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoObject, err)
