@@ -5,7 +5,6 @@ package etcdapi
 
 import (
 	"bytes"
-	"context"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -14,7 +13,6 @@ import (
 	"errors"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
 	"keelson.io/keelson/etcdapi/objectspb"
@@ -78,11 +76,6 @@ func reduced(key, value []byte, detail objectspb.Detail, masks bool) []byte {
 	return value // the client may have the key, and otherwise says why it can't read the value
 }
 
-// wantsMasks says whether the client of a Watch stream has asked for masked Secrets.
-func wantsMasks(ctx context.Context) bool {
-	return len(metadata.ValueFromIncomingContext(ctx, objectspb.MaskSecretsHeader)) > 0
-}
-
 // maskedEvents returns a copy of encoded events, in which Secrets are masked. Other watchers share the events.
 func maskedEvents(events [][]byte) (masked [][]byte, err error) {
 	for _, encoded := range events {
@@ -102,8 +95,8 @@ func maskedEvent(encoded []byte) ([]byte, error) {
 		return nil, err
 	}
 	for _, kv := range []*mvccpb.KeyValue{event.Kv, event.PrevKv} {
-		if kv != nil {
-			kv.Value = reduced(kv.Key, kv.Value, objectspb.Detail_DETAIL_WHOLE, true)
+		if mask := reduced(kv.GetKey(), kv.GetValue(), objectspb.Detail_DETAIL_WHOLE, true); !bytes.Equal(mask, kv.GetValue()) {
+			objectspb.SetMasked(kv, mask)
 		}
 	}
 	return proto.Marshal(&event)

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"keelson.io/keelson/etcdapi/authority"
+	"keelson.io/keelson/etcdapi/objectspb"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/watch"
 	"keelson.io/keelson/sqlstore/wire"
@@ -78,7 +79,7 @@ func (s *watchService) Watch(stream pb.Watch_WatchServer) error {
 		watchService: s,
 		stream:       stream,
 		watches:      s.store.NewWatchStream(),
-		masks:        wantsMasks(stream.Context()),
+		masks:        objectspb.WantsMasks(stream.Context()),
 		answered:     make(chan struct{}, 1),
 		traits:       make(map[int64]*watchTraits),
 	}

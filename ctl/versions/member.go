@@ -15,7 +15,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"keelson.io/keelson/etcdapi/objectspb"
@@ -289,7 +288,7 @@ func (m *Member) listRange(ctx context.Context, q *Query, r past.Range, revision
 // Follow implements Source.
 func (m *Member) Follow(ctx context.Context, s Selection, after int64, fn func(Version) error) error {
 	if m.Masks {
-		ctx = metadata.AppendToOutgoingContext(ctx, objectspb.MaskSecretsHeader, "true")
+		ctx = objectspb.WithMasks(ctx)
 	}
 	keys := past.QueryOf(s.ranges())
 	watch := m.client.Watch(clientv3.WithRequireLeader(ctx), string(keys.Key),
@@ -305,6 +304,7 @@ func (m *Member) Follow(ctx context.Context, s Selection, after int64, fn func(V
 			}
 			if v, ok := s.version(&past.Version{Row: row}); ok {
 				v.Before = e.PrevKv.GetValue()
+				v.StoredSize = objectspb.StoredSize(e.Kv)
 				if err := fn(v); err != nil {
 					return err
 				}

@@ -316,8 +316,9 @@ type VersionsRequest struct {
 	// A member before 0.7.0 ignores this field and the later ones. Leave key empty, so that such a member sends no version.
 	Ranges []*KeyRange `protobuf:"bytes,9,rep,name=ranges,proto3" json:"ranges,omitempty"`
 	Detail Detail      `protobuf:"varint,10,opt,name=detail,proto3,enum=keelson.objects.v1.Detail" json:"detail,omitempty"`
-	// Replace the data and the annotations of Secrets by digests, which only tell whether a value has changed. A Watch
-	// does the same if its stream has the header "keelson-mask-secrets". An encrypted value is sent as it is.
+	// Replace the data and the annotations of Secrets by digests, which only tell whether a value has changed. An
+	// encrypted value is sent as it is. A Watch does the same if its stream has the header "keelson-mask-secrets". The
+	// KeyValue of a masked Secret then has the size of the stored value as field 100.
 	MaskSecrets bool `protobuf:"varint,11,opt,name=mask_secrets,json=maskSecrets,proto3" json:"mask_secrets,omitempty"`
 	// If one of these is set, only such versions are sent: deletions, and the versions at the end of the period of objects
 	// that have a deletionTimestamp. The member can't tell that of an encrypted object, and sends it.

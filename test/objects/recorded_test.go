@@ -6,13 +6,16 @@ package objects
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"os/exec"
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -109,6 +112,38 @@ func TestWatchedSecretsStayInTheMember(t *testing.T) {
 	}
 	if hasSecret(recorder.Take()) {
 		t.Error("the events have the values of the Secret")
+	}
+}
+
+// TestTopGetsNoSecrets also covers that top counts the size of a Secret, and not that of its mask.
+func TestTopGetsNoSecrets(t *testing.T) {
+	t.Parallel()
+	server := harness.Start(t, harness.Keelson, harness.Options{})
+	client := server.Client(t)
+	const key = "/registry/secrets/attic/db"
+	value := `{"apiVersion":"v1","kind":"Secret","data":{"a":"` + strings.Repeat("dGFuZ2VyaW5l", 100) + `"}}`
+	ctx, stop := context.WithCancel(t.Context())
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	defer stop()
+	writer.Go(func() {
+		for ctx.Err() == nil {
+			_, _ = client.Put(ctx, key, value) // the test fails without writes
+		}
+	})
+	recorder := harness.StartRecorder(t, server)
+	var result struct {
+		Total struct{ WritesPerSecond, BytesPerSecond float64 }
+	}
+	for deadline := time.Now().Add(2 * time.Minute); result.Total.WritesPerSecond < 10; {
+		out, errs, _ := run(t, "top", "--once", "--interval=300ms", "-o=json", "--endpoints="+recorder.Endpoint())
+		if err := json.Unmarshal([]byte(out), &result); err != nil || time.Now().After(deadline) {
+			t.Fatalf("%v\n%s%s", err, out, errs)
+		}
+	}
+	size := result.Total.BytesPerSecond / result.Total.WritesPerSecond
+	if isSent := hasSecret(recorder.Take()); isSent || math.Abs(size-float64(len(key+value))) > 100 {
+		t.Errorf("top got the Secret: %t. It counts %.0f bytes for each write, want %d", isSent, size, len(key+value))
 	}
 }
 

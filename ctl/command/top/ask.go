@@ -136,7 +136,8 @@ func subjectOf(key string) subject {
 func (t *top) follow(ctx context.Context, client *clientv3.Client, events chan<- clientv3.WatchResponse) {
 	key, end := t.keys()
 	for ctx.Err() == nil {
-		watch := client.Watch(clientv3.WithRequireLeader(ctx), key, clientv3.WithRange(end), clientv3.WithCreatedNotify(), clientv3.WithPrevKV())
+		watch := client.Watch(objectspb.WithMasks(clientv3.WithRequireLeader(ctx)), key,
+			clientv3.WithRange(end), clientv3.WithCreatedNotify(), clientv3.WithPrevKV())
 		for response := range watch {
 			select {
 			case events <- response:

@@ -10,6 +10,7 @@ import (
 
 	"keelson.io/keelson/ctl/history"
 	"keelson.io/keelson/ctl/versions"
+	"keelson.io/keelson/etcdapi/objectspb"
 )
 
 // trafficWindow is the time over which rates are averages.
@@ -56,11 +57,12 @@ func (t *traffic) add(now time.Time, events []*clientv3.Event) {
 	for _, e := range events {
 		w := history.WriteOf(versions.Version{
 			Value: e.Kv.Value, Before: e.PrevKv.GetValue(), Created: e.IsCreate(), Deleted: e.Type == clientv3.EventTypeDelete, Time: now,
+			StoredSize: objectspb.StoredSize(e.Kv),
 		})
 		by := origin{subjectOf(string(e.Kv.Key)), w.Manager}
 		writes := t.turns[len(t.turns)-1].writes
 		sum := writes[by]
-		writes[by] = volume{sum.writes + 1, sum.bytes + int64(len(e.Kv.Key)+len(e.Kv.Value))}
+		writes[by] = volume{sum.writes + 1, sum.bytes + int64(len(e.Kv.Key)+w.Size)}
 	}
 }
 
