@@ -15,11 +15,12 @@
 // The other files say what is written:
 //
 //   - objects.go has the versions of objects, and deletion.go finds what was deleted with what.
-//   - create.go chooses the version that comes back, and its position in the order (with rollouts.go).
+//   - create.go chooses the version that comes back. order.go gives creations and reverts one order (with rollouts.go).
 //   - change.go finds the fields to put back, for one field manager with manager.go. authored.go says which fields may
-//     go back, and convert.go deals with a new storage version.
+//     go back, and convert.go deals with a new storage version. autoscalers.go says whose replicas stay.
 //   - disks.go holds back each step that could delete a disk, and pending.go finds deletions that have not ended.
 //   - unread.go stops a plan that lacks content which a further flag would give.
+//   - access.go (with rules.go) and status.go stop a plan until the user has answered a question.
 //   - statefulsets.go, helm.go and certmanager.go have the commands for where these programs work against an undo.
 //   - references.go finds the owner references inside templates.
 //   - differences.go warns of what a successful step does not restore, such as a status or a cluster IP.
@@ -33,5 +34,6 @@
 //   - Nothing that exists is deleted, except by a prune. No PVC is deleted to change it.
 //   - Two objects that have followed each other under one name are never mixed.
 //   - A printed command keeps the source, the cluster and the exclusions. A wider one only shows its plan.
+//   - A new Pod finds the Secrets and ConfigMaps that it reads as they should be.
 //   - Known trouble stops the plan before its first write: see Plan.Stops.
 package undo

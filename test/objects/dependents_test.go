@@ -43,6 +43,42 @@ func TestDependentsOfCRD(t *testing.T) {
 	})
 }
 
+// TestDependentsThroughCRD deletes an object that owns a CRD, as a composition tool's definition does. An object of
+// that CRD owns a ConfigMap.
+func TestDependentsThroughCRD(t *testing.T) {
+	t.Parallel()
+	m := startMistakes(t)
+	const (
+		class      = "/registry/storageclasses/tool"
+		definition = definitions + "gears.example.com"
+		gear       = "/registry/example.com/gears/attic/a"
+	)
+	ownedBy := func(key string) string {
+		o := m.objects[key]
+		return fmt.Sprintf(", ownerReferences: [{apiVersion: %s, kind: %s, name: %s, uid: %s}]", o.GetAPIVersion(), o.GetKind(), o.GetName(), o.GetUID())
+	}
+	m.namespace("")
+	m.put(class, "kubectl", "{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: tool}}")
+	owner := ownedBy(class)
+	define := func(metadata string) {
+		m.put(definition, "kubectl", "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: gears.example.com"+
+			owner+metadata+"}, spec: {group: example.com, scope: Namespaced, names: {plural: gears, kind: Gear}}}")
+	}
+	define("")
+	m.put(gear, "kubectl", "{apiVersion: example.com/v1, kind: Gear, metadata: {name: a, namespace: attic}}")
+	state := m.object("ConfigMap", "state", ownedBy(gear), "")
+	other := m.object("ConfigMap", "other", "", "")
+	m.remove(class)
+	define(marked)
+	for _, key := range []string{gear, state, other, definition} {
+		m.remove(key)
+	}
+	out, errs, code := run(t, "undelete", "storageclass/tool", "-o=name", m.endpoint)
+	if code != 0 || !strings.Contains(out, "gear.example.com/a") || !strings.Contains(out, "configmap/state") || strings.Contains(out, "other") {
+		t.Errorf("exit code %d\n%s%s", code, out, errs)
+	}
+}
+
 // TestWritesWithoutCRD has custom resources whose CRDs are not in the store.
 func TestWritesWithoutCRD(t *testing.T) {
 	t.Parallel()

@@ -11,11 +11,11 @@
 //     links.go), and fallback.go adds what only backups have. present.go adds related objects of the present (with
 //     pending.go). crowded.go ends the command if it needs a resource that has lost its versions before the others.
 //  2. Plan, by a pure function.
-//  3. Stop at known trouble. stop.go waits for pending deletions, and says what to do. check.go asks kube-apiserver for
-//     a dry run of each step.
-//  4. Write, in stages (stages.go): create.go with volumes.go, addresses.go and rollouts.go, and patch.go. After a
-//     failure, no later stage changes or deletes anything. Without --apply, print.go prints manifests, and revert.go
-//     differences.
+//  3. Stop at known trouble. stop.go waits for pending deletions, and says what to do (with answers.go). check.go
+//     asks kube-apiserver for a dry run of each step.
+//  4. Write, in stages (stages.go): create.go with volumes.go, addresses.go, status.go and rollouts.go, and
+//     patch.go. After a failure, no later stage changes or deletes anything. Without --apply, print.go prints
+//     manifests, and revert.go differences.
 //  5. Read back (readback.go), and report (report.go). together.go and elsewhere.go then name what else the mistake may
 //     have deleted. repeat.go has the flags that a printed command keeps.
 //

@@ -12,6 +12,7 @@ import (
 
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/registry/object/manifest"
+	"keelson.io/keelson/undo"
 )
 
 // An object's dependents may be anywhere in its namespace, or in the whole cluster. Much else may have been deleted
@@ -53,8 +54,8 @@ func withUID(all []types.UID, uid types.UID) []types.UID {
 	return append(all, uid)
 }
 
-// fetchLinked adds those found objects that may be dependents or owners of the objects that were read. Pending
-// deletions are only related to the plan.
+// fetchLinked adds those found objects that may be dependents or owners of the objects that were read, and those whose
+// deletions are pending. A Secret that is only pending is just related to the plan, so its content is not needed.
 func (p *planInput) fetchLinked(ctx context.Context, results []*queryResult) error {
 	hasOthers := func(res *queryResult) bool {
 		return slices.ContainsFunc(slices.Collect(maps.Keys(res.found)), func(key string) bool { return p.objects.Histories[key] == nil })
@@ -69,7 +70,10 @@ func (p *planInput) fetchLinked(ctx context.Context, results []*queryResult) err
 	}
 	p.markLinked(results)
 	for _, res := range results {
-		if err := p.fetch(ctx, res, func(l *links) bool { return l.isLinked || l.isUnreadable }); err != nil {
+		isWanted := func(l *links) bool {
+			return l.isLinked || l.isUnreadable || (l.isPending && res.resource() != undo.Secrets)
+		}
+		if err := p.fetch(ctx, res, isWanted); err != nil {
 			return err
 		}
 		pending := res.keys(func(l *links) bool { return l.isPending && !l.isFetched })

@@ -98,17 +98,7 @@ func (p *planInput) readDeletions(ctx context.Context) ([]undo.MissingContent, e
 		return nil, err
 	}
 	if needs.Dependents != nil {
-		results, err := p.searchArea(ctx, *needs.Dependents)
-		if errors.Is(err, rpctypes.ErrPermissionDenied) {
-			p.notes = append(p.notes, fmt.Sprintf("can't search for deleted dependents: %v", err))
-		} else if err != nil {
-			return nil, err
-		}
-		if err := p.fetchLinked(ctx, results); err != nil {
-			return nil, err
-		}
-		// A dependent may be a namespace or a CRD, whose objects have no reference to it.
-		if err := p.readContents(ctx, undo.PastNeeds(&p.objects, p.scope).Contents, isRead); err != nil {
+		if err := p.readDeletedDependents(ctx, *needs.Dependents, isRead); err != nil {
 			return nil, err
 		}
 	}
@@ -120,6 +110,28 @@ func (p *planInput) readDeletions(ctx context.Context) ([]undo.MissingContent, e
 		return needs.Missing, p.readNeeded(ctx, p.builtin(undo.PVs, ""))
 	}
 	return needs.Missing, nil
+}
+
+// readDeletedDependents reads what was deleted in an area with the objects that were read. A dependent may be a
+// namespace or a CRD, whose objects have no reference to it, and may have dependents of their own.
+func (p *planInput) readDeletedDependents(ctx context.Context, area undo.Area, isRead map[undo.Area]bool) error {
+	results, err := p.searchArea(ctx, area)
+	if errors.Is(err, rpctypes.ErrPermissionDenied) {
+		p.notes = append(p.notes, fmt.Sprintf("can't search for deleted dependents: %v", err))
+		return nil
+	} else if err != nil {
+		return err
+	}
+	for {
+		if err := p.fetchLinked(ctx, results); err != nil {
+			return err
+		}
+		areas := len(isRead)
+		err := p.readContents(ctx, undo.PastNeeds(&p.objects, p.scope).Contents, isRead)
+		if err != nil || len(isRead) == areas {
+			return err
+		}
+	}
 }
 
 // readContents reads all deletions in those of some areas that were not read before.
