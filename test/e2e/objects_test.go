@@ -61,7 +61,8 @@ func TestObjects(t *testing.T) {
 	before := kubectl(t, "get", atticTypes, "-n", namespace, "-o", "name")
 	kubectl(t, "delete", "namespace", namespace, "--timeout=120s")
 	undelete := []string{"undelete", "ns/" + namespace, "-o", "name"}
-	want := keelsonctl(t, ctl, append(undelete, "--snapshot", place+"/latest")...)
+	// A snapshot does not show that the roles went with their namespace.
+	want := keelsonctl(t, ctl, append(undelete, "--snapshot", place+"/latest", "--include", "roles,rolebindings")...)
 	// The member knows that the definition still exists.
 	want = strings.TrimPrefix(want, "customresourcedefinition.apiextensions.k8s.io/anchors.harbor.example.com\n")
 	if got := keelsonctl(t, ctl, append(undelete, member...)...); got != want {

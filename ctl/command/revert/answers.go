@@ -182,7 +182,7 @@ func (c *command) typedAgain(w *work, o *obstacles, previews bool) string {
 		mode = append(mode, "--apply")
 	}
 	kept := []string{"partial", "reveal", "output"}
-	if previews { // which has other formats
+	if previews && w.scope.Manifests { // a dry run has other formats than manifests
 		kept = kept[:1]
 	}
 	mode = append(mode, cli.Repeat(c.flags, func(name string) bool { return slices.Contains(kept, name) })...)
