@@ -71,7 +71,7 @@ func TestObjects(t *testing.T) {
 	// Printed manifests do not give a claim its old volume.
 	kubectl(t, "wait", "pv/attic", "--for=jsonpath={.status.phase}=Released", "--timeout=120s")
 	kubectl(t, "patch", "pv", "attic", "--type=json", "-p", `[{"op":"remove","path":"/spec/claimRef/uid"}]`)
-	manifests := keelsonctl(t, ctl, "undelete", "ns/"+namespace, "--reveal", "--snapshot", place+"/latest")
+	manifests := keelsonctl(t, ctl, "undelete", "ns/"+namespace, "--reveal", "--snapshot", place+"/latest", "--include", "roles,rolebindings,secrets")
 	// A snapshot does not tell that the definition still exists.
 	_, err := tryKubectl(t, manifests, "create", "-f", "-")
 	if err == nil {
