@@ -210,7 +210,8 @@ func (s *Store) versionsIn(ctx context.Context, view *mvcc.View, q past.Query, a
 		return true
 	}
 	for _, r := range q.Ranges() {
-		if view.Entries(r.Key, r.End, add); err != nil {
+		view.Entries(r.Key, r.End, add)
+		if err != nil {
 			return err
 		}
 	}

@@ -50,7 +50,7 @@ func (a *Env) NewStatus(title, unit string) *Status {
 // Waiting shows what the command is waiting for, until done is called.
 func (a *Env) Waiting(what string) (done func()) { return a.NewStatus("waiting for "+what, "").Show() }
 
-// Add counts what is done.
+// Add raises the count that the line shows.
 func (s *Status) Add(n int64) { s.count.Add(n) }
 
 // Show begins a task, and returns the function that ends it. That function may be called again.

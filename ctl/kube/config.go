@@ -64,7 +64,7 @@ func logIn(config *rest.Config, warn func(string)) error {
 	if config.ExecProvider == nil {
 		return nil
 	}
-	// client-go only runs the plugin for a request, so it gets one that is never sent.
+	// client-go only runs the plugin for a request, so we pass client-go a request that is never sent.
 	transport, err := rest.HTTPWrappersForConfig(config, unsent{})
 	if err != nil {
 		return fmt.Errorf("can't use the kubeconfig: %w", err)

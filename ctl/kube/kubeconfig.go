@@ -42,7 +42,7 @@ func (k *kubeconfig) Load() (*clientcmdapi.Config, error) {
 // onNodes are the kubeconfigs of an administrator that kubeadm, k3s and RKE2 write.
 var onNodes = []string{"/etc/kubernetes/admin.conf", "/etc/rancher/k3s/k3s.yaml", "/etc/rancher/rke2/rke2.yaml"}
 
-// findOnNode switches to the kubeconfig of this node if the user has none, and this machine has exactly one of onNodes.
+// findOnNode switches to the node's kubeconfig if the user has no kubeconfig, and exactly one file of onNodes exists.
 func (f *Flags) findOnNode() bool {
 	content, err := f.kubeconfig.Load()
 	isNamed := f.kubeconfig.path != "" || os.Getenv(clientcmd.RecommendedConfigPathEnvVar) != ""

@@ -50,7 +50,7 @@ func askMember(ctx context.Context, c *connect.Connection, dial dialer) (greetin
 		Protocol: protocol, PodUser: connect.PodUser{Name: c.CommonName},
 		ClusterID: status.GetHeader().GetClusterId(), Members: len(members.GetMembers()), HasNamespaces: system.GetCount() > 0,
 	}
-	if system == nil { // a user who can read needs no explanation
+	if system == nil { // only a refused read needs an explanation
 		g.askAuth(ctx, pb.NewAuthClient(conn))
 	}
 	return g, nil

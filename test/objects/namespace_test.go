@@ -38,3 +38,15 @@ func TestWrongNamespace(t *testing.T) {
 	}
 	ask(t, "a name that no namespace has", m.endpoint, []question{{"undelete cm/other -n attic", 1, "", "--fallback"}})
 }
+
+// TestNamesakeKeepsAdvice covers a deletion that may be older than the history, while another namespace has lost an
+// object with the same name.
+func TestNamesakeKeepsAdvice(t *testing.T) {
+	t.Parallel()
+	m := startMistakes(t, "--history-retention=0")
+	m.namespace("")
+	m.compact()
+	m.remove(m.object("ConfigMap", "settings", "", "a: b"))
+	const want = `pass -n attic. If it was deleted in namespace "shop" before the history began`
+	ask(t, "a short history", m.endpoint, []question{{"undelete cm/settings -n shop", 1, "", want}})
+}

@@ -112,7 +112,7 @@ func (p *planInput) readDeletions(ctx context.Context) ([]undo.MissingContent, e
 	return needs.Missing, nil
 }
 
-// readDeletedDependents reads what was deleted in an area with the objects that were read. A dependent may be a
+// readDeletedDependents reads the deleted dependents, in an area, of the objects read so far. A dependent may be a
 // namespace or a CRD, whose objects have no reference to it, and may have dependents of their own.
 func (p *planInput) readDeletedDependents(ctx context.Context, area undo.Area, isRead map[undo.Area]bool) error {
 	results, err := p.searchArea(ctx, area)
@@ -250,7 +250,7 @@ func (p *planInput) searchArea(ctx context.Context, area undo.Area) ([]*queryRes
 	return []*queryResult{res}, nil
 }
 
-// searchNamespace finds what was deleted in a namespace after a point in time, or in all if the name is empty.
+// searchNamespace finds the deletions in a namespace after a point in time. An empty name stands for all namespaces.
 func (p *planInput) searchNamespace(ctx context.Context, name string, since versions.Moment) (results []*queryResult, _ error) {
 	resources, err := p.Resources(ctx, since)
 	if err != nil {

@@ -101,7 +101,8 @@ func (p *planInput) readChosen(ctx context.Context, q versions.Query, wanted fun
 	q.Detail = versions.Links
 	_, err := p.ownSource().Read(ctx, q, func(v versions.Version) error {
 		var l links
-		if l.add(v); v.Next == 0 && wanted(&l) {
+		l.add(v)
+		if v.Next == 0 && wanted(&l) {
 			keys = append(keys, v.Key)
 		}
 		return nil

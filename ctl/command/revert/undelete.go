@@ -198,8 +198,8 @@ func (u *undelete) whyNothing(ctx context.Context, w *work, r history.Reference)
 	where := u.Where(r)
 	gap := slices.IndexFunc(w.gaps, func(res *queryResult) bool { return res.Has(r.Group, r.Plural) && res.Name == r.Name })
 	if hint := u.hintOnNamespace(ctx, w, r); hint != "" {
-		if gap >= 0 {
-			where += fmt.Sprint(" since the history began at revision ", w.gaps[gap].Named)
+		if gap >= 0 && !w.objects.Backups.Asked { // the namespace may be right after all, and the deletion older
+			hint += fmt.Sprintf(". If it was deleted%s before the history began at revision %d, %s", where, w.gaps[gap].Named, w.objects.Backups.Advice())
 		}
 		return fmt.Sprintf("no deletion of %s was found%s%s", r, where, hint)
 	}

@@ -102,7 +102,7 @@ func (d *draft) excludeCrowded(all *writes, revision int64, restores bool) {
 	}
 }
 
-// notice stands in the place of a command, and says why there is none.
+// notice returns the text that explains why the page offers no command.
 func notice(title, format string, args ...any) command {
 	return command{Title: title, Note: fmt.Sprintf(format, args...)}
 }
