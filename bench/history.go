@@ -7,8 +7,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -56,7 +54,7 @@ func compact(ctx context.Context, c *client, physical bool) error {
 }
 
 // historySize makes a day of a cluster: updates of pods in turn, and as many compactions as kube-apiserver makes. The
-// value is the size of the file in which keelson has kept the compacted versions.
+// value is the size of the files in which keelson has kept the compacted versions.
 func historySize(pods, updates int) func(context.Context, *server) (measurement, error) {
 	return func(ctx context.Context, s *server) (measurement, error) {
 		const compactions = 24 * 60 / 5
@@ -78,11 +76,8 @@ func historySize(pods, updates int) func(context.Context, *server) (measurement,
 					return 0, nil, err
 				}
 			}
-			file, err := os.Stat(filepath.Join(s.dataDir, "bench1", "member", "snap", "keelson.db-history"))
-			if err != nil {
-				return 0, nil, err
-			}
-			return float64(file.Size()) / 1e6, nil, nil
+			bytes, err := s.metric(ctx, "keelson_history_bytes")
+			return bytes / 1e6, nil, err
 		})
 	}
 }

@@ -209,7 +209,7 @@ func (s *Stopped) CopyHistory(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = sqldb.CopyFiles(ctx, sqlstore.HistoryPath(store), sqlstore.HistoryPath(s.Path))
+	err = past.Copy(ctx, sqlstore.HistoryPath(store), sqlstore.HistoryPath(s.Path))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ELOOP) { // a member does not follow a link, either
 		return nil
 	}

@@ -49,8 +49,11 @@ func MoveStore(ctx context.Context, from, to string) error {
 	if err := past.Disown(ctx, history); err != nil {
 		return err
 	}
-	if err := rename(history, sqlstore.HistoryPath(to)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+	moved := sqlstore.HistoryPath(to)
+	for _, paths := range [][2]string{{past.Dir(history), past.Dir(moved)}, {history, moved}} {
+		if err := rename(paths[0], paths[1]); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
 	return rename(from, to)
 }

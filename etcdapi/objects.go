@@ -191,6 +191,9 @@ func (s *objectsService) period(ctx context.Context, r *objectspb.VersionsReques
 	}
 	if p.Crowded != "" {
 		p.Shorter = false // released clients would only warn of the gap, and undo the rest
+		if p.Corrupt, err = s.store.Corrupt(ctx, p.Crowded); err != nil {
+			return nil, err
+		}
 	}
 	p.Named = &named
 	if floor > max(named, 0) {

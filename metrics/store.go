@@ -174,9 +174,10 @@ type Store struct {
 	// HistorySecretsRetention is for how many seconds that file keeps the content of Secrets.
 	HistorySecretsRetention prometheus.Gauge
 	// HistoryCompleteSince is the time from which on no version is missing, in Unix seconds. HistoryCrowded has a
-	// series for each resource that shortens the history.
+	// series for each resource that shortens a full history, and HistoryCrowdedSince says where that resource begins.
 	HistoryCompleteSince prometheus.Gauge
 	HistoryCrowded       *prometheus.GaugeVec
+	HistoryCrowdedSince  *prometheus.GaugeVec
 }
 
 // NewStore registers the store's metrics with reg. stats is called once a scrape.
@@ -207,7 +208,7 @@ func NewStore(reg prometheus.Registerer, stats func() StoreStats) *Store {
 		LastCompaction: f.gauge("etcd_debugging_mvcc_db_compaction_last",
 			"Unix time at which the last compaction since the start ended."),
 		HistoryBytes: f.gauge("keelson_history_bytes",
-			"Size of the file with the versions of objects that are kept after compactions."),
+			"Size of the files with the versions of objects that are kept after compactions."),
 		HistoryFailures: f.counter("keelson_history_failures_total",
 			"Errors after which old versions of objects were deleted, or not kept."),
 		HistorySecretsRetention: f.gauge("keelson_history_secrets_retention_seconds",
@@ -215,6 +216,8 @@ func NewStore(reg prometheus.Registerer, stats func() StoreStats) *Store {
 		HistoryCompleteSince: f.gauge("keelson_history_complete_since_timestamp_seconds",
 			"Unix time from which the object history is complete, not counting resources with a shorter age. 0 if it is unknown."),
 		HistoryCrowded: f.gauges("keelson_history_crowded",
-			"1 for a resource that has shortened the object history by taking more than half of it.", "resource"),
+			"1 for a resource that has lost versions early, because the object history was full.", "resource"),
+		HistoryCrowdedSince: f.gauges("keelson_history_crowded_since_timestamp_seconds",
+			"Unix time from which the object history has all versions of a resource that has lost versions early.", "resource"),
 	}
 }

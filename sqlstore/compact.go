@@ -137,6 +137,7 @@ func (c *compactor) start(s *Store) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	c.cancel, c.done = cancel, make(chan struct{})
 	if s.opts.NoCompaction {
+		s.past.CheckFiles(ctx)
 		close(c.done)
 		return
 	}
@@ -152,10 +153,13 @@ func (c *compactor) stop() {
 func (c *compactor) run(ctx context.Context, s *Store) {
 	defer close(c.done)
 	defer s.compactHashes.settle(math.MaxInt64)
-	// This may read the whole history, for which no start should wait.
-	s.past.DropUnwantedSecrets(ctx)
+	s.past.CheckFiles(ctx)                   // no start should wait for this
 	known := &hashedRows{written: c.written} // a restore numbers the rows anew, and starts another goroutine
 	for {
+		// The upgrade of an old history gives way to compactions, but gets a step after each.
+		for more := true; more; {
+			more = s.past.Upgrade(ctx) && len(c.wake) == 0
+		}
 		select {
 		case <-ctx.Done():
 			return
@@ -282,6 +286,9 @@ func (s *Store) compact(ctx context.Context, rev int64, p *pace) error {
 		})
 	}
 	total, rows, values := 0, rowSet{}, new(sqldb.Arena)
+	if err := s.skipOversized(ctx, run, rev, values, p); err != nil {
+		return err
+	}
 	for cursor, more := "", true; more; {
 		var step []obsolete
 		step, cursor, more = s.findObsolete(cursor, rev)

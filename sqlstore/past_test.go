@@ -256,6 +256,10 @@ func copyHistory(t *testing.T, from, to string) {
 			copyFile(t, HistoryPath(from)+ending, HistoryPath(to)+ending)
 		}
 	}
+	blocks := past.Dir(HistoryPath(to))
+	if err := errors.Join(os.RemoveAll(blocks), os.CopyFS(blocks, os.DirFS(past.Dir(HistoryPath(from))))); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // TestForeignHistory puts the history of a store beside another one that has the same revisions.
@@ -397,7 +401,7 @@ func TestInterruptedDeletion(t *testing.T) {
 		f.open()
 		last := compact()
 		if off {
-			spoil(t, history, "PRAGMA user_version = 2")
+			spoil(t, history, "PRAGMA user_version = 3")
 			want = last
 		}
 		spoil(t, f.opts.DB.Path, fmt.Sprintf("UPDATE setting SET value = %d WHERE name = 'compact_revision_finished'", first)+dropSums)

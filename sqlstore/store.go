@@ -115,7 +115,8 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 	s.past = past.Open(ctx, past.Options{
 		Path: HistoryPath(s.opts.DB.Path), Retention: s.opts.History, Clock: s.opts.DB.Clock, Logger: s.log,
 		Bytes: s.opts.Metrics.HistoryBytes, Failures: s.opts.Metrics.HistoryFailures, OnError: s.opts.OnError,
-		CompleteSince: s.opts.Metrics.HistoryCompleteSince, Crowded: s.opts.Metrics.HistoryCrowded,
+		CompleteSince: s.opts.Metrics.HistoryCompleteSince,
+		Crowded:       s.opts.Metrics.HistoryCrowded, CrowdedSince: s.opts.Metrics.HistoryCrowdedSince,
 	})
 	s.opts.Metrics.HistorySecretsRetention.Set(s.opts.History.Of("secrets").Seconds())
 	if err := s.recover(ctx, db); err != nil {

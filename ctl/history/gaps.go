@@ -107,8 +107,11 @@ func (o *Reader) Uncovered(p versions.Period) error {
 
 // Crowding says where the history of a crowded resource begins, and why.
 func Crowding(p versions.Period) string {
-	return fmt.Sprintf("the history of %s only begins at %s, because that resource took more than half of the history's space",
-		cli.Printable(p.Crowded), Beginning(p))
+	reason := "the history is full and that resource takes much of the space"
+	if p.Corrupt {
+		reason = "one of its files was missing or corrupt"
+	}
+	return fmt.Sprintf("the history of %s only begins at %s, because %s", cli.Printable(p.Crowded), Beginning(p), reason)
 }
 
 // Inexact returns the error for a period that is not exact.

@@ -212,7 +212,7 @@ func period(p *objectspb.Period) Period {
 		Since: p.Since, Until: p.Until, SinceMax: max(p.Since, p.SinceMax), UntilMax: max(p.Until, p.UntilMax),
 		Oldest: p.Oldest, Named: p.GetNamed(), Shorter: p.Shorter, Restricted: p.Restricted,
 		OldestTime: timeOf(p.OldestTime), Time: timeOf(p.Time), next: string(p.NextKey),
-		Crowded: p.Crowded, others: p.OthersOldest, othersTime: timeOf(p.OthersOldestTime),
+		Crowded: p.Crowded, Corrupt: p.Corrupt, others: p.OthersOldest, othersTime: timeOf(p.OthersOldestTime),
 		HasBackups: p.GetHasBackups(), NoBackups: !p.GetHasBackups(), MaskID: p.MaskId, apart: p.Apart,
 	}
 }

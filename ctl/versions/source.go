@@ -94,9 +94,11 @@ type Period struct {
 	// Shorter says that members keep versions of these objects for a shorter time than those of most resources. For
 	// Secrets, it is also set if the period is not covered.
 	Shorter bool
-	// Crowded is the resource whose history begins at Oldest because it took more than half of the history's space. It
-	// is empty unless that resource has lost versions before the others. Shorter is not set then.
+	// Crowded is the resource whose history begins at Oldest because the history was full. It is empty unless that
+	// resource has lost versions before the others. Shorter is not set then.
 	Crowded string
+	// Corrupt says that Crowded has lost its versions with a missing or corrupt file instead.
+	Corrupt bool
 	// HasBackups and NoBackups say whether the member has a schedule for backups. Neither is set for an etcd.
 	HasBackups, NoBackups bool
 	// Restricted says that the history begins at Oldest for this user, who got the permission only then.

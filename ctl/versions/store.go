@@ -130,6 +130,9 @@ func (s *Store) period(ctx context.Context, q *Query, ranges []past.Range) (p Pe
 	if p.Crowded, p.others, at, err = s.store.Crowded(ctx, key); err != nil {
 		return p, err
 	}
+	if p.Corrupt, err = s.store.Corrupt(ctx, p.Crowded); err != nil {
+		return p, err
+	}
 	p.othersTime = timeOf(at)
 	p.Shorter = p.Crowded == "" && usual.Shorter(past.ResourceOfRange(key))
 	if p.Since, p.SinceMax, err = revisions(q.Since, 0); err != nil {

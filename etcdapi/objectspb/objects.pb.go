@@ -664,8 +664,8 @@ type Period struct {
 	Time int64 `protobuf:"varint,11,opt,name=time,proto3" json:"time,omitempty"`
 	// The member has a schedule for backups, which may have what the history lacks.
 	HasBackups *bool `protobuf:"varint,12,opt,name=has_backups,json=hasBackups,proto3,oneof" json:"has_backups,omitempty"`
-	// The resource, such as "deployments.apps", whose history begins at oldest because it took more than half of the
-	// history's space. It is empty unless that resource has lost versions before the others.
+	// The resource, such as "deployments.apps", whose history begins at oldest because the history was full, or had a
+	// corrupt file. It is empty unless that resource has lost versions before the others.
 	Crowded string `protobuf:"bytes,13,opt,name=crowded,proto3" json:"crowded,omitempty"`
 	// Only with crowded: oldest and oldest_time of the resources that are not crowded. since_max and until_max of a range
 	// with several resources hold for those resources, too.
@@ -676,7 +676,9 @@ type Period struct {
 	// The positions of those among the request's ranges whose histories may begin later than those of most resources.
 	Apart []int64 `protobuf:"varint,17,rep,packed,name=apart,proto3" json:"apart,omitempty"`
 	// The digests of Secrets in two answers can only be compared if this number is equal. It changes at each start.
-	MaskId        uint64 `protobuf:"fixed64,18,opt,name=mask_id,json=maskId,proto3" json:"mask_id,omitempty"`
+	MaskId uint64 `protobuf:"fixed64,18,opt,name=mask_id,json=maskId,proto3" json:"mask_id,omitempty"`
+	// Only with crowded: that resource has lost its versions with a missing or corrupt file, and not for lack of space.
+	Corrupt       bool `protobuf:"varint,19,opt,name=corrupt,proto3" json:"corrupt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -835,6 +837,13 @@ func (x *Period) GetMaskId() uint64 {
 		return x.MaskId
 	}
 	return 0
+}
+
+func (x *Period) GetCorrupt() bool {
+	if x != nil {
+		return x.Corrupt
+	}
+	return false
 }
 
 type Version struct {
@@ -1020,7 +1029,7 @@ const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
 	"\x02at\"\x7f\n" +
 	"\x10VersionsResponse\x122\n" +
 	"\x06period\x18\x01 \x01(\v2\x1a.keelson.objects.v1.PeriodR\x06period\x127\n" +
-	"\bversions\x18\x02 \x03(\v2\x1b.keelson.objects.v1.VersionR\bversions\"\x9f\x04\n" +
+	"\bversions\x18\x02 \x03(\v2\x1b.keelson.objects.v1.VersionR\bversions\"\xb9\x04\n" +
 	"\x06Period\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x16\n" +
@@ -1044,7 +1053,8 @@ const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
 	"\x12others_oldest_time\x18\x0f \x01(\x03R\x10othersOldestTime\x12\x16\n" +
 	"\x06ranges\x18\x10 \x01(\x03R\x06ranges\x12\x14\n" +
 	"\x05apart\x18\x11 \x03(\x03R\x05apart\x12\x17\n" +
-	"\amask_id\x18\x12 \x01(\x06R\x06maskIdB\b\n" +
+	"\amask_id\x18\x12 \x01(\x06R\x06maskId\x12\x18\n" +
+	"\acorrupt\x18\x13 \x01(\bR\acorruptB\b\n" +
 	"\x06_namedB\x0e\n" +
 	"\f_has_backups\"\xcb\x02\n" +
 	"\aVersion\x12\x10\n" +

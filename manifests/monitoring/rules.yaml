@@ -149,6 +149,16 @@ groups:
       description: Run keelsonctl top or keelsonctl doctor to see the object, its writers, and what to do.
       runbook: docs/monitoring.md#keelsonhotobject
 
+  - alert: KeelsonHistoryShort
+    # The metric exists only while the history is full. The commands read the member that reaches back furthest.
+    expr: time() - min by (cluster, namespace, job, resource) (keelson_history_crowded_since_timestamp_seconds) < 3 * 3600
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: 'The object history of {{ $labels.job }} is full, and has the {{ $labels.resource }} of only the last {{ $value | humanizeDuration }}.'
+      runbook: docs/monitoring.md#keelsonhistoryshort
+
   - alert: KeelsonSyncSlow
     expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.1
     for: 10m

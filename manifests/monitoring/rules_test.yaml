@@ -543,6 +543,25 @@ tests:
         description: Run keelsonctl top or keelsonctl doctor to see the object, its writers, and what to do.
         runbook: docs/monitoring.md#keelsonhotobject
 
+- name: a full history has an hour of Pods, and five hours of Nodes
+  interval: 1m
+  input_series:
+  - series: keelson_history_crowded_since_timestamp_seconds{job="etcd",instance="a",resource="pods"}
+    values: -3600+60x20
+  - series: keelson_history_crowded_since_timestamp_seconds{job="etcd",instance="b",resource="pods"}
+    values: -3300+60x20
+  - series: keelson_history_crowded_since_timestamp_seconds{job="etcd",instance="a",resource="nodes"}
+    values: -18000+60x20
+  alert_rule_test:
+  - {alertname: KeelsonHistoryShort, eval_time: 9m}
+  - alertname: KeelsonHistoryShort
+    eval_time: 10m
+    exp_alerts:
+    - exp_labels: {job: etcd, resource: pods, severity: warning}
+      exp_annotations:
+        summary: The object history of etcd is full, and has the pods of only the last 1h 0m 0s.
+        runbook: docs/monitoring.md#keelsonhistoryshort
+
 - name: one member heals at once and keeps its damaged files, and another one goes on waiting
   interval: 1m
   input_series:

@@ -1,8 +1,8 @@
 -- Copyright 2026 The keelson Authors
 -- SPDX-License-Identifier: Apache-2.0
 
--- Tables that older releases ignore, so that they need no other version of the file. Such a release may have used the
--- file in between, and has then left these tables as they were.
+-- Tables that only some files of version 2 have. A release that ignores them may have used the file in between, and has
+-- then left these tables as they were.
 
 -- The id of the store that the versions are from.
 CREATE TABLE IF NOT EXISTS owner (id TEXT NOT NULL);

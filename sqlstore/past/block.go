@@ -84,9 +84,9 @@ func (p *packer) add(v *Version) {
 	p.raw = append(b, v.Value...)
 }
 
-// pack returns the compressed block and begins the next one.
-func (p *packer) pack() []byte {
-	data := p.encoder.EncodeAll(p.raw, nil)
+// pack appends the compressed block to data, and begins the next one.
+func (p *packer) pack(data []byte) []byte {
+	data = p.encoder.EncodeAll(p.raw, data)
 	p.raw, p.versions = p.raw[:0], 0
 	return data
 }

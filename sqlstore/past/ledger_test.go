@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -61,8 +60,8 @@ func (f *fixture) wantCrowded(resources ...string) {
 	f.t.Helper()
 	gauges := f.Store.opts.Crowded
 	crowding, err := f.crowding(f.t.Context())
-	if err != nil || !slices.Equal(crowding, resources) {
-		f.t.Errorf("the history is shortened by %q, want %q: %v", crowding, resources, err)
+	if err != nil || !slices.Equal(slices.Sorted(maps.Keys(crowding)), resources) {
+		f.t.Errorf("the history is shortened by %v, want %q: %v", crowding, resources, err)
 	}
 	for _, resource := range resources {
 		if testutil.ToFloat64(gauges.WithLabelValues(resource)) != 1 {
@@ -100,20 +99,72 @@ func TestNoisyResourceLosesItsOwnVersions(t *testing.T) {
 	}
 }
 
-// The quiet resources lose versions, too, once they need more than the half that the noisy resource leaves them.
-func TestNoisyResourceKeepsHalf(t *testing.T) {
-	f := newFixture(t, "24h,3MB")
-	revision := int64(0)
-	for range 40 {
-		revision = f.compactMany(revision, map[string]int{"configmaps": 10, "pods": 50, "serviceaccounts": 10})
-		revision = f.compactMany(revision, map[string]int{"configmaps": 10, "serviceaccounts": 10})
+func TestSeveralNoisyResources(t *testing.T) {
+	f := newFixture(t, "24h,5MB")
+	revision := f.compactMany(0, map[string]int{"configmaps": 5})
+	for range 20 {
+		revision = f.compactMany(revision, map[string]int{"endpointslices": 50, "pods": 50, "serviceaccounts": 50})
 	}
-	const half, slack = 1_500_000 / versionBytes, 100
-	noisy := f.count("pods")
-	quiet := f.count("configmaps") + f.count("serviceaccounts")
-	if noisy < half-slack || quiet < half-slack || f.oldest("configmaps") >= f.oldest("pods") {
-		t.Errorf("%d Pods are left from revision %d on, and %d others from revision %d on; half of the history is %d versions",
-			noisy, f.oldest("pods"), quiet, f.oldest("configmaps"), half)
+	if n, oldest := f.count("configmaps"), f.oldest("configmaps"); n != 5 || oldest > 0 {
+		t.Errorf("%d of 5 ConfigMaps are left, from revision %d on", n, oldest)
+	}
+	f.wantCrowded("endpointslices.discovery.k8s.io", "pods", "serviceaccounts")
+}
+
+// A large deletion is new, so older versions of other resources make room for it.
+func TestLargeDeletionStays(t *testing.T) {
+	f := newFixture(t, "24h,2MB")
+	revision := int64(0)
+	for range 7 {
+		revision = f.compactMany(revision, map[string]int{"pods": 28, "serviceaccounts": 28})
+	}
+	f.compactMany(revision, map[string]int{"configmaps": 380})
+	if n, oldest := f.count("configmaps"), f.oldest("configmaps"); n != 380 || oldest > 0 {
+		t.Errorf("%d of 380 ConfigMaps are left, from revision %d on", n, oldest)
+	}
+}
+
+// A resource that was quiet has its oldest versions in shared files. When it becomes noisy, it must not take the other
+// resources of these files with it.
+func TestQuietResourceBecomesNoisy(t *testing.T) {
+	f := newFixture(t, "24h,1MB")
+	revision := f.compactMany(0, map[string]int{"configmaps": 1, "pods": 1})
+	for range 5 {
+		revision = f.compactMany(revision, map[string]int{"pods": 100})
+	}
+	if n, oldest := f.count("configmaps"), f.oldest("configmaps"); n != 1 || oldest > 0 || f.count("pods") != 300 {
+		t.Errorf("%d ConfigMaps are left from revision %d on, and %d Pods", n, oldest, f.count("pods"))
+	}
+}
+
+// TestOrdinaryWrites fills the history in 12 hours with 40 resources. The second writes half as much as the first, the
+// third a third, and so on. Each must reach back for some hours, and the small ones for the whole day.
+func TestOrdinaryWrites(t *testing.T) {
+	const resources, compactions, hour = 40, 288, 12
+	l := &ledger{lost: losses{}}
+	for revision := range int64(compactions) {
+		l.compactions = append(l.compactions, revision+1)
+	}
+	for i := range int64(resources) {
+		for _, revision := range l.compactions {
+			l.add(fmt.Sprint("r", i), false, part{revision: revision, size: 1_000_000 / (i + 1)})
+		}
+	}
+	l.cutExcess(l.total / 2)
+	if hours := (compactions - l.lost["r0"]) / hour; hours < 4 || l.lost["r39"] > 0 {
+		t.Errorf("the largest resource reaches back for %d hours, and a small one has lost %d compactions", hours, l.lost["r39"])
+	}
+}
+
+// The bytes of a resource that has left a shared file stay on the disk, so they must count toward the size.
+func TestUnusedBytesCount(t *testing.T) {
+	l := &ledger{lost: losses{}, compactions: []int64{1, 2}}
+	l.add("pods", true, part{revision: 1, size: 10, length: 10})
+	l.add("pods", true, part{revision: 2, size: 10, length: 10})
+	l.addUnused(map[string]int64{fileName(1, "", true): 100, fileName(2, "", true): 10})
+	l.cutExcess(50)
+	if want := (losses{"": 1}); !maps.Equal(l.lost, want) {
+		t.Errorf("the losses are %v, want %v", l.lost, want)
 	}
 }
 
@@ -134,27 +185,18 @@ func TestFoundationsLoseNothingFirst(t *testing.T) {
 	}
 }
 
-// The stubs of Secrets count as Secrets, but they stay as long as the other resources do.
-func TestStubsCountAsSecrets(t *testing.T) {
-	history := ledger{{1, "pods", 20}, {1, stubs, 20}, {2, secrets, 40}, {2, stubs, 25}}
-	if got, want := history.nextCut(100), (cut{resource: secrets, revision: 2, crowded: secrets}); got != want {
-		t.Errorf("the next cut is %+v, want %+v", got, want)
-	}
-	history = ledger{{1, "pods", 20}, {2, stubs, 90}}
-	if got, want := history.nextCut(100), (cut{revision: 1, crowded: secrets}); got != want {
-		t.Errorf("without the content of Secrets, the next cut is %+v, want %+v", got, want)
-	}
-}
-
-// A compaction is deleted in several transactions, and readers see the file in between.
-func TestFoundationsAreDeletedLast(t *testing.T) {
-	f := newFixture(t, "24h,6MB")
-	counts := map[string]int{"namespaces": 1, "pods": 500, "serviceaccounts": 500, "configmaps": 500}
-	revision := f.compactMany(0, counts)
-	f.removeMany(revision, map[string]int{"configmaps": 500, "pods": 500})
-	old := f.texts("SELECT DISTINCT resource FROM block WHERE run = (SELECT min(run) FROM block) ORDER BY 1")
-	if !slices.Equal(old, []string{"namespaces", "pods", "serviceaccounts"}) {
-		t.Errorf("while the first compaction is being deleted, it still has %q", old)
+// The stubs of Secrets stay as long as the other resources do.
+func TestStubsLoseNothingFirst(t *testing.T) {
+	for heaviest, want := range map[string]losses{
+		secrets: {secrets: 2, secrets + crowdedSuffix: 2},
+		stubs:   {"": 1, secrets + crowdedSuffix: 1},
+	} {
+		l := &ledger{lost: losses{}, compactions: []int64{1, 2}}
+		l.add("pods", false, part{revision: 1, size: 20})
+		l.add(heaviest, false, part{revision: 2, size: 90})
+		if l.cutExcess(100); !maps.Equal(l.lost, want) {
+			t.Errorf("with many %s, the losses are %v, want %v", heaviest, l.lost, want)
+		}
 	}
 }
 
@@ -232,56 +274,18 @@ func TestReaderNoticesThatItsResourceWasCut(t *testing.T) {
 	}
 }
 
-// In a full history, the new blocks take the pages of the old ones. The file does not grow and shrink again, which
-// would write those pages twice.
-func TestFullHistoryReusesItsPages(t *testing.T) {
-	for name, retention := range map[string]string{"by size": "24h,17MB", "by age": "22m,1GiB"} {
-		t.Run(name, func(t *testing.T) {
-			f := newFixture(t, retention)
-			pages := func() (n int64) {
-				if _, err := fmt.Sscan(f.texts("PRAGMA page_count")[0], &n); err != nil {
-					t.Fatal(err)
-				}
-				return n
-			}
-			counts := map[string]int{"pods": 1000}
-			revision := int64(0)
-			for range 6 {
-				revision = f.compactMany(revision, counts)
-			}
-			before := pages()
-			f.removeMany(revision, counts)
-			if grown := (pages() - before) * 4096; grown > 1000*versionBytes/10 {
-				t.Errorf("the file has grown by %d bytes", grown)
-			}
-		})
+// A large run must not wait for its end before it makes room.
+func TestLargeRunPrunes(t *testing.T) {
+	const limit = 10_000_000
+	f := newFixture(t, fmt.Sprintf("24h,%dB", limit))
+	revision := f.compactMany(0, map[string]int{"pods": 3000})
+	f.removeMany(revision, map[string]int{"configmaps": 2500})
+	if bytes := size(t, f.opts.Path); bytes > limit+limit/4 {
+		t.Errorf("the history has %d bytes", bytes)
 	}
 }
 
-// A large incident must not be given up only because the next compaction might be as large.
-func TestLargePartIsNotCutEarly(t *testing.T) {
-	f := newFixture(t, "24h,1MB")
-	revision := f.compactMany(0, map[string]int{"pods": 300})
-	f.compactMany(revision, map[string]int{"configmaps": 1})
-	if n := f.count("pods"); n != 300 {
-		t.Errorf("%d of 300 versions are left", n)
-	}
-}
-
-// SQLite makes no checkpoints of its own in this file.
-func TestWALStaysShort(t *testing.T) {
-	f := newFixture(t, "24h,1GiB")
-	f.removeMany(0, map[string]int{"pods": 5000})
-	info, err := os.Stat(f.opts.Path + "-wal")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if info.Size() > 4*waitBytes {
-		t.Errorf("the -wal file has %d bytes", info.Size())
-	}
-}
-
-// The rows of the blocks are spread over the whole file, so each would cost a read of the disk.
+// The rows of the blocks are larger than their index.
 func TestLedgerReadsOnlyTheIndex(t *testing.T) {
 	f := newFixture(t, "24h,1GiB")
 	rows, err := f.writer.QueryContext(t.Context(), "EXPLAIN QUERY PLAN "+selectLedger, stubs)

@@ -6,7 +6,6 @@ package past
 import (
 	"cmp"
 	"context"
-	"database/sql"
 	"os"
 	"strings"
 	"time"
@@ -25,8 +24,11 @@ func (s *Store) measure(ctx context.Context) {
 	}
 	s.opts.CompleteSince.Set(float64(since) / 1000)
 	s.opts.Crowded.Reset()
-	for _, resource := range crowding {
-		s.opts.Crowded.WithLabelValues(strings.ToValidUTF8(resource, "?")).Set(1)
+	s.opts.CrowdedSince.Reset()
+	for resource, since := range crowding {
+		label := strings.ToValidUTF8(resource, "?")
+		s.opts.Crowded.WithLabelValues(label).Set(1)
+		s.opts.CrowdedSince.WithLabelValues(label).Set(float64(since) / 1000)
 	}
 }
 
@@ -35,13 +37,18 @@ func (s *Store) measureEmpty() {
 	s.measureSize()
 	s.opts.CompleteSince.Set(0)
 	s.opts.Crowded.Reset()
+	s.opts.CrowdedSince.Reset()
 }
 
-// measureSize updates the metric of the file's size. To add up the sizes of the blocks would slow a start down.
+// measureSize updates the metric of the history's size on the disk.
 func (s *Store) measureSize() {
 	size := int64(0)
 	if info, err := os.Stat(s.opts.Path); err == nil {
 		size = info.Size()
+	}
+	sizes, _ := fileSizes(s.opts.Path) // the next compaction reports the error
+	for _, bytes := range sizes {
+		size += bytes
 	}
 	s.opts.Bytes.Set(float64(size))
 }
@@ -59,30 +66,27 @@ func (s *Store) completeSince(ctx context.Context) (int64, error) {
 	return s.TimeOf(ctx, oldest)
 }
 
-// crowding returns the resources that shorten the history. Each took more than half of the history when versions were
-// deleted that are still younger than the resource's age.
-func (s *Store) crowding(ctx context.Context) (resources []string, err error) {
-	var markers []string
-	err = s.read(ctx, func(db *sql.DB) error {
-		return list(ctx, db, &markers, "SELECT resource FROM complete WHERE resource LIKE '%' || ?", crowdedSuffix)
-	})
+// crowding returns the resources for whose size a full history has deleted versions that are still younger than their
+// age. It gives the time of each one's last loss, as TimeOf does.
+func (s *Store) crowding(ctx context.Context) (map[string]int64, error) {
+	rows, err := s.completeRows(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, marker := range markers {
-		revision, err := s.queryInt(ctx, "SELECT revision FROM complete WHERE resource = ?", marker)
-		if err != nil {
-			return nil, err
+	crowding := map[string]int64{}
+	for row, revision := range rows {
+		resource, isMarker := strings.CutSuffix(row, crowdedSuffix)
+		if !isMarker {
+			continue
 		}
 		lost, err := s.TimeOf(ctx, revision)
 		if err != nil {
 			return nil, err
 		}
-		resource := strings.TrimSuffix(marker, crowdedSuffix)
 		age := cmp.Or(s.opts.Retention.Of(resource), s.opts.Retention.Age) // stubs are kept even with secrets=0
 		if s.opts.Clock.Since(time.UnixMilli(lost)) < age {
-			resources = append(resources, resource)
+			crowding[resource] = lost
 		}
 	}
-	return resources, nil
+	return crowding, nil
 }

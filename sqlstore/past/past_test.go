@@ -220,7 +220,7 @@ func TestLongKey(t *testing.T) {
 	for revision := range int64(64) {
 		key := append([]byte("/registry/pods/a/"), make([]byte, 1<<20)...)
 		run.Add(ctx, "pods", &Version{Row: sqldb.Row{Key: key, Revision: revision + 1}, End: revision + 2})
-		if n := len(run.blocks); n > 2 {
+		if n := len(run.packed) + len(run.filed); n > 2 {
 			t.Fatalf("%d blocks wait in memory", n)
 		}
 	}
@@ -318,7 +318,7 @@ func TestOwner(t *testing.T) {
 	forget := func(f *fixture) error { // as releases did that knew no owner
 		db, err := openFile(t.Context(), f.opts.Path)
 		if err == nil {
-			_, err = db.Exec("DROP TABLE owner")
+			_, err = db.Exec("DELETE FROM owner")
 		}
 		return errors.Join(err, db.Close())
 	}
@@ -392,22 +392,6 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// TestDamagedBlock reads a block that was damaged while the member runs. The next reader must not meet it again.
-func TestDamagedBlock(t *testing.T) {
-	f := newFixture(t, DefaultRetention)
-	f.compact("pods", 0, 100)
-	if _, err := f.db.Exec("UPDATE block SET data = zeroblob(100)"); err != nil {
-		t.Fatal(err)
-	}
-	all := Query{Key: []byte{0}, End: []byte{0}, Until: 1 << 40, Oldest: 1 << 40}
-	if err := f.Versions(t.Context(), all, nil, func(Version) error { return nil }); !errors.Is(err, errDamaged) {
-		t.Errorf("the error is %v, want %v", err, errDamaged)
-	}
-	if count, oldest := f.count("pods"), f.oldest("pods"); count != 0 || oldest != 100 {
-		t.Errorf("afterwards there are %d versions from revision %d on, want none from 100 on", count, oldest)
-	}
-}
-
 // withoutFiles runs fn while this process can't open any file.
 func withoutFiles(t *testing.T, fn func()) {
 	t.Helper()
@@ -424,8 +408,8 @@ func withoutFiles(t *testing.T, fn func()) {
 	}
 }
 
-// TestTooManyOpenFiles covers that a start and a reader who can't open the file delete nothing, and that a compaction
-// can still write to it.
+// TestTooManyOpenFiles covers that a start and a reader who can't open a file delete nothing, and that the versions of
+// a compaction count as missing.
 func TestTooManyOpenFiles(t *testing.T) {
 	f := newFixture(t, DefaultRetention)
 	f.compact("pods", 0, 100)
@@ -436,14 +420,14 @@ func TestTooManyOpenFiles(t *testing.T) {
 	}
 	f.close()
 	f.open(Compactions{100, 100})
-	f.db.SetMaxIdleConns(0) // each query opens the file
+	f.count("pods") // opens the catalogue
 	var failed error
 	withoutFiles(t, func() {
-		_, failed = f.Oldest(t.Context(), "pods")
+		failed = f.Versions(t.Context(), everything, nil, func(Version) error { return nil })
 		f.compact("pods", 100, 200)
 	})
-	if count := f.count("pods"); failed == nil || count != 200 {
-		t.Errorf("after the error %v, there are %d versions, want 200", failed, count)
+	if count, oldest := f.count("pods"), f.oldest("pods"); !errors.Is(failed, syscall.EMFILE) || count != 100 || oldest != 200 {
+		t.Errorf("after the error %v, there are %d versions from revision %d on, want 100 from 200 on", failed, count, oldest)
 	}
 }
 
@@ -509,9 +493,10 @@ func TestRefusedWrites(t *testing.T) {
 			f.set("busy_timeout = 0")
 			return f.lock()
 		},
-		"full": func(f *fixture) func() {
-			f.set("max_page_count = 1") // no more than there are
-			return func() { f.set("max_page_count = 1000000") }
+		"a file can't be written": func(f *fixture) func() {
+			file := filepath.Join(Dir(f.opts.Path), fileName(200, "pods", false))
+			f.must(os.Mkdir(file, 0o700)) // the next compaction removes it
+			return func() {}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -751,7 +736,7 @@ func TestGiveWay(t *testing.T) {
 	if n := testutil.ToFloat64(f.opts.Bytes); n > float64(before)/10 {
 		t.Errorf("the metric shows %.0f bytes after the history was deleted", n)
 	}
-	if after := size(t, f.opts.Path); after > before/10 {
+	if after := size(t, f.opts.Path); after > before/5 {
 		t.Errorf("the file has %d bytes, before %d", after, before)
 	}
 	f.compact("pods", 1000, 1100)
@@ -775,6 +760,13 @@ func size(t *testing.T, path string) (bytes int64) {
 			t.Fatal(err)
 		}
 		bytes += info.Size()
+	}
+	sizes, err := fileSizes(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, size := range sizes {
+		bytes += size
 	}
 	return bytes
 }

@@ -8,6 +8,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -41,7 +42,8 @@ type Query struct {
 	ranges []Range
 }
 
-// ErrDeleted says that versions were deleted while they were read.
+// ErrDeleted says that versions were deleted while they were read, or were found to be corrupt. The history then begins
+// later, and the caller may read again.
 var ErrDeleted = errors.New("past: versions were deleted while they were read")
 
 // Selects says whether a version of a key in the range is selected. Its Revision, Tombstone and End count.
@@ -141,10 +143,10 @@ func (s *Store) kept(ctx context.Context, q *Query, order string, admit func(byt
 		return err
 	}
 	defer decoder.Close()
-	var file *sql.DB // which has the blocks
+	var catalogue *sql.DB // which names the blocks
 	var blocks []candidate
 	if err := s.read(ctx, func(db *sql.DB) (err error) {
-		file = db
+		catalogue = db
 		blocks, err = q.blocks(ctx, db, order)
 		return err
 	}); err != nil {
@@ -160,41 +162,22 @@ func (s *Store) kept(ctx context.Context, q *Query, order string, admit func(byt
 	} else if oldest > max(q.Since, q.Oldest) {
 		return ErrDeleted
 	}
-	// readBlock runs fn unless the file was replaced.
-	readBlock := func(fn func() error) error {
-		replaced := true
-		err := s.read(ctx, func(db *sql.DB) error {
-			if replaced = db != file; replaced {
-				return nil
-			}
-			return fn()
-		})
-		if err == nil && replaced {
-			return ErrDeleted
-		}
-		return err
-	}
+	corrupt := map[int64]error{}
 	for _, b := range blocks {
 		if end := q.end(); end != nil && bytes.Compare(b.first, end) >= 0 {
 			continue
 		}
 		if admit != nil {
-			var size int64
-			if err := readBlock(func() (err error) {
-				size, err = sizeOf(ctx, file, b.id)
-				return err
-			}); err != nil {
-				return err
-			}
-			if err := admit(size); err != nil {
+			if err := admit(b.unpacked); err != nil {
 				return err
 			}
 		}
-		var found []Version
-		if err := readBlock(func() (err error) {
-			found, err = q.versions(ctx, file, decoder, b.id)
-			return err
-		}); err != nil {
+		found, err := s.versionsIn(ctx, catalogue, q, decoder, b.id)
+		if errors.Is(err, errDamaged) {
+			corrupt[b.id] = err // the read goes on, so that the next one does not meet further corrupt blocks
+			continue
+		}
+		if err != nil {
 			return err
 		}
 		for _, v := range found {
@@ -203,7 +186,13 @@ func (s *Store) kept(ctx context.Context, q *Query, order string, admit func(byt
 			}
 		}
 	}
-	return nil
+	if len(corrupt) == 0 {
+		return nil
+	}
+	if !s.loseBlocks(ctx, corrupt) {
+		return errDamaged
+	}
+	return ErrDeleted
 }
 
 // read runs fn with the open file, if versions are kept. Errors: those of use.
@@ -212,26 +201,21 @@ func (s *Store) read(ctx context.Context, fn func(db *sql.DB) error) error {
 	return err
 }
 
-// sizeOf returns the size of a block after decompression. Errors: ErrDeleted, or one of the file.
-func sizeOf(ctx context.Context, db *sql.DB, block int64) (int64, error) {
-	var start []byte
-	err := db.QueryRowContext(ctx, "SELECT substr(data, 1, ?) FROM block WHERE id = ?", zstd.HeaderMaxSize, block).Scan(&start)
-	if errors.Is(err, sql.ErrNoRows) {
-		return 0, ErrDeleted
-	}
-	var header zstd.Header
-	if err == nil && header.Decode(start) != nil {
-		err = errDamaged
-	}
-	return int64(min(header.FrameContentSize, maxBlock)), err
-}
-
-// versions returns copies of the selected versions of a block, because the whole block would stay in memory otherwise.
-// Errors: ErrDeleted, or one of the file.
-func (q *Query) versions(ctx context.Context, db *sql.DB, decoder *zstd.Decoder, block int64) (found []Version, err error) {
+// versionsIn returns copies of the selected versions of a block, because the whole block would stay in memory
+// otherwise. Errors: ErrDeleted, errDamaged, or one of the files.
+func (s *Store) versionsIn(ctx context.Context, catalogue *sql.DB, q *Query, decoder *zstd.Decoder, id int64) (found []Version, _ error) {
 	var data []byte
-	err = db.QueryRowContext(ctx, "SELECT data FROM block WHERE id = ?", block).Scan(&data)
-	if errors.Is(err, sql.ErrNoRows) {
+	db, err := s.use(ctx, "read", func(db *sql.DB) error {
+		if db != catalogue {
+			return ErrDeleted
+		}
+		b, err := findBlock(ctx, db, id)
+		if err == nil {
+			data, err = b.read(s.opts.Path)
+		}
+		return err
+	})
+	if db == nil {
 		return nil, ErrDeleted
 	}
 	if err != nil {
@@ -248,36 +232,46 @@ func (q *Query) versions(ctx context.Context, db *sql.DB, decoder *zstd.Decoder,
 
 // candidate is a block that may have selected versions.
 type candidate struct {
-	id    int64
-	first []byte // key; only in the order byKey
+	id       int64
+	unpacked int64
+	first    []byte // key; only in the order byKey
 }
 
-// blocks returns the blocks that may have selected versions.
+// selectFrom returns the statement that selects the candidates of a table. unpacked is the expression for that field.
 //
 // The blocks of a run are in the order of their keys. In the range are thus those whose last key is, and the next one
 // if its first key is. The index finds both without a look at the others, of which there are thousands.
-func (q *Query) blocks(ctx context.Context, db *sql.DB, order string) (blocks []candidate, err error) {
+func (q *Query) selectFrom(table, unpacked string) string {
 	hashes := "NULL" // those of a range's blocks would take memory for nothing
 	if len(q.End) == 0 {
 		hashes = "hashes"
 	}
 	// A run has versions that were replaced up to its revision.
-	found := "SELECT block.id, block.run, block.first_key, block.last_key, " + hashes + " AS hashes " +
-		"FROM run CROSS JOIN block ON block.run = run.id WHERE run.revision > ?1 AND block.oldest <= ?2"
-	const next = "(SELECT id FROM block WHERE block.run = run.id AND last_key >= ?4 ORDER BY last_key, first_key LIMIT 1)"
-	query, args := found+" AND last_key >= ?3", []any{q.Since, q.Until, q.Start()}
+	found := "SELECT b.id, b.run, " + unpacked + " AS unpacked, b.first_key, b.last_key, " + hashes + " AS hashes " +
+		"FROM run CROSS JOIN " + table + " AS b ON b.run = run.id WHERE run.revision > ?1 AND b.oldest <= ?2"
+	if q.end() == nil {
+		return found + " AND last_key >= ?3"
+	}
+	next := "(SELECT id FROM " + table + " AS n WHERE n.run = run.id AND last_key >= ?4 ORDER BY last_key, first_key LIMIT 1)"
+	return found + " AND last_key >= ?3 AND last_key < ?4 UNION ALL " + found + " AND b.id = " + next + " AND first_key < ?4"
+}
+
+// blocks returns the blocks that may have selected versions.
+func (q *Query) blocks(ctx context.Context, db *sql.DB, order string) (blocks []candidate, err error) {
+	// An inline block's row does not tell its size before compression.
+	query := q.selectFrom("block", "unpacked") + " UNION ALL " + q.selectFrom("inline_block", fmt.Sprint("size + ", largeBlockBytes))
+	args := []any{q.Since, q.Until, q.Start()}
 	if end := q.end(); end != nil {
-		query += " AND last_key < ?4 UNION ALL " + found + " AND block.id = " + next + " AND first_key < ?4"
 		args = append(args, end)
 	}
-	rows, err := db.QueryContext(ctx, "SELECT id, first_key, last_key, hashes FROM ("+query+") ORDER BY "+order, args...)
+	rows, err := db.QueryContext(ctx, "SELECT id, unpacked, first_key, last_key, hashes FROM ("+query+") ORDER BY "+order, args...)
 	if err != nil {
 		return nil, err
 	}
 	for rows.Next() {
 		var b candidate
 		var first, last, hashes sql.RawBytes
-		if err := rows.Scan(&b.id, &first, &last, &hashes); err != nil {
+		if err := rows.Scan(&b.id, &b.unpacked, &first, &last, &hashes); err != nil {
 			return nil, errors.Join(err, rows.Close())
 		}
 		if !q.touches(first, last) {
@@ -334,9 +328,9 @@ func (s *Store) countsAmongSeveral(row string) bool {
 	return isResource && row != secrets && !retention.Shorter(row)
 }
 
-// Crowded returns the resource whose history begins at OldestOfRange because it took more than half of the history,
-// and the revision from which on the other resources miss no version. The resource is empty if the range has lost no
-// versions before the others.
+// Crowded returns the resource whose history begins at OldestOfRange because the history was full or a file was
+// corrupt, and the revision from which on the other resources miss no version. The resource is empty if the range has
+// lost no versions before the others.
 func (s *Store) Crowded(ctx context.Context, key []byte) (resource string, others int64, err error) {
 	rows, err := s.completeRows(ctx)
 	if err != nil {
@@ -356,10 +350,10 @@ func (s *Store) Crowded(ctx context.Context, key []byte) (resource string, other
 	return resource, others, nil
 }
 
-// isCrowded says whether a resource has lost its last versions for lack of space, and not because of their age.
+// isCrowded says whether a resource has lost its last versions early, and not because of their age.
 func (s *Store) isCrowded(rows map[string]int64, resource string) bool {
-	marker, isMarked := rows[resource+crowdedSuffix]
-	return isMarked && marker >= rows[resource] && s.opts.Retention.Of(resource) > 0
+	isEarly := isMarked(rows, resource, crowdedSuffix) || isMarked(rows, resource, corruptSuffix)
+	return isEarly && s.opts.Retention.Of(resource) > 0
 }
 
 var usual, _ = ParseRetention(DefaultRetention)

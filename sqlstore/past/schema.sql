@@ -1,6 +1,8 @@
 -- Copyright 2026 The keelson Authors
 -- SPDX-License-Identifier: Apache-2.0
 
+-- Version 2 of the catalogue. A new file also gets additions.sql and schema3.sql.
+
 -- A compaction.
 CREATE TABLE run (
   id       INTEGER PRIMARY KEY,

@@ -13,7 +13,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -31,18 +30,19 @@ const (
 	replaced = "replaced" // a snapshot from another member
 )
 
-// Options of a Store. All fields but CompleteSince, Crowded and OnError are required.
+// Options of a Store. All fields but CompleteSince, Crowded, CrowdedSince and OnError are required.
 type Options struct {
-	// Path of the SQLite file. It is deleted if Retention keeps nothing.
+	// Path of the catalogue, with Dir beside it. Both are deleted if Retention keeps nothing.
 	Path      string
 	Retention Retention
 	Clock     clockwork.Clock
 	Logger    *zap.Logger
-	// Bytes, Failures, CompleteSince and Crowded are as in metrics.Store.
+	// Bytes, Failures, CompleteSince, Crowded and CrowdedSince are as in metrics.Store.
 	Bytes         prometheus.Gauge
 	Failures      prometheus.Counter
 	CompleteSince prometheus.Gauge
 	Crowded       *prometheus.GaugeVec
+	CrowdedSince  *prometheus.GaugeVec
 	// OnError is as in sqlstore.Options.
 	OnError func(error)
 }
@@ -58,11 +58,8 @@ type Store struct {
 	compacted int64   // revision of the newest compaction that is known
 	owner     string  // id of the store; changes while there is no Run
 	gap       gap
-	erased    atomic.Bool // only the pages in the -wal file may have remains of deleted blocks
+	renewals  int // how often the history has been deleted since Open
 
-	// lastBlock is the highest id that a block has had since the start. If a new block took the id of a deleted one, a
-	// reader that has listed the id would not notice the deletion.
-	lastBlock int64
 	// lastRun is when the last run began that has its row, or else when the Store was opened.
 	lastRun time.Time
 }
@@ -90,6 +87,9 @@ func Open(ctx context.Context, o Options) *Store {
 	}
 	if o.Crowded == nil {
 		o.Crowded = prometheus.NewGaugeVec(prometheus.GaugeOpts{}, []string{"resource"})
+	}
+	if o.CrowdedSince == nil {
+		o.CrowdedSince = prometheus.NewGaugeVec(prometheus.GaugeOpts{}, []string{"resource"})
 	}
 	s := &Store{opts: o, compacted: -1, lastRun: o.Clock.Now()}
 	if !o.Retention.On() {
@@ -122,7 +122,6 @@ func (s *Store) open(ctx context.Context) error {
 	db.SetMaxOpenConns(3)
 	db.SetConnMaxIdleTime(time.Minute) // each has a cache
 	s.state, s.db, s.writer = keeping, db, writer
-	s.erased.Store(false) // SQLite makes a checkpoint when the last connection closes
 	return nil
 }
 
@@ -157,22 +156,8 @@ func (s *Store) logError(message string, err error, fields ...zap.Field) {
 // Errors of openFile.
 var (
 	errNewer = errors.New("the object history file was written by a newer release of keelson")
-	errLink  = errors.New("the object history file is a symbolic link, which is not allowed")
+	errLink  = errors.New("a file or the directory of the object history is a symbolic link, which is not allowed")
 )
-
-// files are the endings of SQLite's files.
-var files = []string{"", "-wal", "-shm"}
-
-// Remove deletes the file at a path, if there is one. It must not be open.
-func Remove(path string) error {
-	var errs []error
-	for _, ending := range files {
-		if err := os.Remove(path + ending); !errors.Is(err, fs.ErrNotExist) {
-			errs = append(errs, err)
-		}
-	}
-	return errors.Join(errs...)
-}
 
 // newPool returns a pool of connections to a file. They are opened when they are needed. Other pragmas than the usual
 // ones are only for a new file: they write to it.
@@ -182,8 +167,7 @@ func newPool(path string, pragmas ...string) (*sql.DB, error) {
 		return nil, err
 	}
 	pragmas = append(pragmas, "journal_mode(WAL)", "synchronous(FULL)", "busy_timeout(10000)", "cache_size(-1024)", "secure_delete(ON)",
-		"wal_autocheckpoint(0)", // see limitWAL
-		"temp_store(MEMORY)")    // a container has no directory for temporary files
+		"temp_store(MEMORY)") // a container has no directory for temporary files
 	name := url.URL{Scheme: "file", Path: path, RawQuery: url.Values{"_pragma": pragmas}.Encode()}
 	return sql.Open("sqlite", name.String())
 }
@@ -208,6 +192,10 @@ func openFile(ctx context.Context, path string) (*sql.DB, error) {
 	var pragmas []string
 	if info.Size() == 0 {
 		pragmas = []string{"auto_vacuum(FULL)"}
+		// Whoever has deleted the catalogue wants no Secret to stay behind.
+		if err := os.RemoveAll(Dir(path)); err != nil {
+			return nil, err
+		}
 	}
 	db, err := newPool(path, pragmas...)
 	if err != nil {
@@ -260,7 +248,7 @@ func (s *Store) Continue(ctx context.Context, o Owner, c Compactions) {
 		case max(through, newest) > c.Scheduled:
 			return errAhead
 		}
-		err = continueStubs(ctx, tx, through)
+		err = errors.Join(continueStubs(ctx, tx, through), dropUnfinished(ctx, tx, through))
 		if through != c.Scheduled && !inUse {
 			err = errors.Join(err, begin(ctx, tx, c.Scheduled))
 		}
@@ -340,16 +328,20 @@ func (s *Store) write(ctx context.Context, what string, fn func(tx *sql.Tx) erro
 		})
 	})
 	if db == nil || err != nil {
-		s.erased.Store(false) // the driver may have closed the connection, with a checkpoint
-		if err != nil && ctx.Err() == nil && !errors.Is(err, errLost) {
-			s.opts.Failures.Inc()
-			s.logError("cannot write to the object history. The store is not affected", err,
-				zap.String("path", s.opts.Path), zap.String("while", what))
-		}
+		s.reportFailure(ctx, what, err)
 		return false
 	}
 	s.gap.recorded(missing)
 	return true
+}
+
+// reportFailure counts and logs the error of a write, if there is one that nobody has reported.
+func (s *Store) reportFailure(ctx context.Context, what string, err error) {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, errLost) {
+		s.opts.Failures.Inc()
+		s.logError("cannot write to the object history. The store is not affected", err,
+			zap.String("path", s.opts.Path), zap.String("while", what))
+	}
 }
 
 // errLost says that an error has led to the deletion of all versions.
@@ -377,8 +369,8 @@ func (s *Store) use(ctx context.Context, what string, fn func(db *sql.DB) error)
 // many open files, a full or failing disk, another process that uses the file. The file stays then, even if versions
 // are missing in it.
 func condemns(err error) bool {
-	return errors.Is(err, errDamaged) || errors.Is(err, errForeign) || errors.Is(err, errAhead) || errors.Is(err, errLink) ||
-		errors.Is(err, errSchema) || sqldb.IsDamage(err)
+	return errors.Is(err, errForeign) || errors.Is(err, errAhead) || errors.Is(err, errLink) || errors.Is(err, errSchema) ||
+		sqldb.IsDamage(err)
 }
 
 // isDamaged says whether SQLite is right about a damaged file. It also reports damage when the disk fails to read a
@@ -406,7 +398,8 @@ var errShort = errors.New("the disk is almost full")
 func (s *Store) GiveWay(ctx context.Context) bool {
 	var some bool
 	db, err := s.use(ctx, "make room", func(db *sql.DB) error {
-		return db.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM block) OR EXISTS (SELECT 1 FROM stub)").Scan(&some)
+		return db.QueryRowContext(ctx, `SELECT EXISTS (SELECT 1 FROM block) OR EXISTS (SELECT 1 FROM inline_block)
+			OR EXISTS (SELECT 1 FROM stub)`).Scan(&some)
 	})
 	if db == nil {
 		s.mu.RLock()
@@ -466,6 +459,7 @@ func (s *Store) renew(ctx context.Context, was state, while string, cause error)
 	s.logError("deleting the object history and starting a new one. The store is not affected", cause,
 		zap.String("path", s.opts.Path), zap.String("while", while))
 	s.gap.recorded(s.gap.unrecorded()) // the new file begins after it
+	s.renewals++
 	if err := Remove(s.opts.Path); err != nil {
 		return true, err
 	}

@@ -38,6 +38,7 @@ func (r *Run) AddStub(ctx context.Context, v *Version) {
 	r.stubs = append(r.stubs, stub)
 	r.timeBounds.add(v.Revision, v.Time)
 	r.waiting += stubSize(v.Key)
+	r.unpruned += int64(stubSize(v.Key))
 	if r.waiting >= waitBytes {
 		r.write(ctx)
 	}

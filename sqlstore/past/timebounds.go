@@ -58,7 +58,7 @@ func (b timeBounds) write(ctx context.Context, tx *sql.Tx) error {
 func pruneTimeBounds(ctx context.Context, tx *sql.Tx, second, expired int64) error {
 	_, err := tx.ExecContext(ctx, `DELETE FROM proposed WHERE second < ?1 AND revision <= ?2;
 		DELETE FROM moment WHERE second < ?1 AND revision <= ?2 AND second NOT IN (
-			SELECT (SELECT min(second) FROM moment WHERE second < ?1 AND moment.revision >= start.revision)
+			SELECT (SELECT second FROM moment WHERE moment.revision >= start.revision ORDER BY revision, second LIMIT 1)
 			FROM (SELECT 0 AS revision UNION SELECT revision FROM complete UNION SELECT revision FROM through
 				UNION SELECT revision FROM run UNION SELECT revision FROM stub_run) AS start
 			WHERE start.revision <= (SELECT max(revision) FROM moment WHERE second < ?1))`, second, expired)
@@ -98,7 +98,7 @@ func (s *Store) RevisionAfter(ctx context.Context, time int64) (int64, error) {
 // TimeOf returns the first second, in milliseconds since 1970, by whose end a revision is known to be written. It is 0
 // if there is none.
 func (s *Store) TimeOf(ctx context.Context, revision int64) (int64, error) {
-	second, err := s.queryInt(ctx, "SELECT second FROM moment WHERE revision >= ? ORDER BY second LIMIT 1", revision)
+	second, err := s.queryInt(ctx, "SELECT second FROM moment WHERE revision >= ? ORDER BY revision, second LIMIT 1", revision)
 	return second * 1000, err
 }
 

@@ -4,7 +4,6 @@
 package sqldb
 
 import (
-	"context"
 	"errors"
 	"maps"
 	"math"
@@ -249,48 +248,4 @@ func (s sweep) slice(c *sqlite.Conn, more func() bool) (left sweep, err error) {
 		}
 	}
 	return sweep{free: n, all: max(s.all, n), end: end}, nil
-}
-
-// EraseFile erases what deleted rows have left in a SQLite database that has auto_vacuum and is not a store. Other
-// connections may read it meanwhile, and none may write. If it has a -wal file, the caller empties that afterwards.
-func EraseFile(ctx context.Context, path string) error {
-	c, err := openConn(path, modeUse, "busy_timeout=5000", "cache_size=-1024")
-	if err != nil {
-		return checked(path, "erase", err)
-	}
-	defer c.Close() // rolls back after an error
-	pages, err := c.Int("PRAGMA page_count")
-	for left := (sweep{free: 1, all: 1, end: uint32(pages) + 1}); !left.done() && err == nil; {
-		if err = errors.Join(ctx.Err(), c.Exec("BEGIN IMMEDIATE")); err == nil {
-			left, err = left.slice(c, func() bool { return true })
-		}
-		if err == nil {
-			err = c.Exec("COMMIT")
-		}
-	}
-	return checked(path, "erase", err)
-}
-
-// EraseWAL is EraseFile for the pages that are in the -wal file of the database.
-func EraseWAL(ctx context.Context, path string) error {
-	c, err := openConn(path, modeUse, "busy_timeout=5000", "cache_size=-1024", "wal_autocheckpoint=0")
-	if err != nil {
-		return checked(path, "erase", err)
-	}
-	defer c.Close() // rolls back after an error
-	pageSize, err := c.Int("PRAGMA page_size")
-	if err != nil {
-		return checked(path, "erase", err)
-	}
-	wal, err := readWALOf(c, path, pageSize, 0)
-	if err != nil || len(wal.pages) == 0 {
-		return checked(path, "erase", err)
-	}
-	if err := errors.Join(ctx.Err(), c.Exec("BEGIN IMMEDIATE")); err != nil {
-		return checked(path, "erase", err)
-	}
-	if err := erasePages(c, wal.pages); err != nil {
-		return checked(path, "erase", err)
-	}
-	return checked(path, "erase", c.Exec("COMMIT"))
 }

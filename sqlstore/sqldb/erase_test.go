@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"os"
 	"regexp"
@@ -336,7 +337,7 @@ func TestEraseLeavesCorruptPages(t *testing.T) {
 			data[at] = role
 		}
 		must(t, os.WriteFile(o.Path, data, 0o600))
-		must(t, EraseFile(t.Context(), o.Path))
+		eraseAll(t, o.Path)
 		after, err := os.ReadFile(o.Path)
 		must(t, err)
 		copy(after[DefaultPageSize:], pointers)
@@ -344,6 +345,20 @@ func TestEraseLeavesCorruptPages(t *testing.T) {
 		if _, err := Verify(t.Context(), o.Path, nil); err != nil {
 			t.Errorf("role %d: %v", role, err)
 		}
+	}
+}
+
+// eraseAll sweeps all pages of a small database that is not open.
+func eraseAll(t *testing.T, path string) {
+	t.Helper()
+	c, err := openConn(path, modeUse)
+	must(t, err)
+	defer c.Close()
+	must(t, c.Exec("BEGIN IMMEDIATE"))
+	left, err := sweep{free: 1, all: 1, end: math.MaxUint32}.slice(c, func() bool { return true })
+	must(t, errors.Join(err, c.Exec("COMMIT")))
+	if !left.done() {
+		t.Fatalf("the sweep has left %+v", left)
 	}
 }
 

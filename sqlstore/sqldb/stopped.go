@@ -52,17 +52,18 @@ func CopyStopped(ctx context.Context, path string, o Options) error {
 func CopyFiles(ctx context.Context, path, to string) error {
 	// The database comes last: another program that has it open may merge and remove the -wal file when it ends.
 	for _, beside := range [][2]string{{undoPath(path), undoPath(to)}, {path + "-wal", to + "-wal"}} {
-		if err := copyFile(ctx, beside[0], beside[1]); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := CopyFile(ctx, beside[0], beside[1]); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return copyFile(ctx, path, to)
+	return CopyFile(ctx, path, to)
 }
 
 // copyStep is how much is copied between two looks at the context.
 const copyStep = 64 << 20
 
-func copyFile(ctx context.Context, path, to string) (err error) {
+// CopyFile copies a file to a new one. It follows no link, and does not sync.
+func CopyFile(ctx context.Context, path, to string) (err error) {
 	from, err := openNoLink(path, os.O_RDONLY)
 	if err != nil {
 		return err

@@ -38,20 +38,15 @@ func (db *DB) readWAL() (walContent, error) { return db.readWALAfter(0) }
 
 // readWALAfter is readWAL without the first frames.
 func (db *DB) readWALAfter(skipped int64) (walContent, error) {
-	return readWALOf(db.w, db.opts.Path, db.pageSize, skipped)
-}
-
-// readWALOf is readWALAfter for any database that a connection has open.
-func readWALOf(c *sqlite.Conn, path string, pageSize, skipped int64) (walContent, error) {
 	var frames int64
-	err := c.Each("PRAGMA wal_checkpoint(NOOP)", func(r *sqlite.Row) error {
+	err := db.w.Each("PRAGMA wal_checkpoint(NOOP)", func(r *sqlite.Row) error {
 		frames = r.Int(1)
 		return nil
 	})
 	if err != nil || frames <= skipped {
 		return walContent{frames: frames}, err
 	}
-	return readFrames(path+"-wal", pageSize, skipped, frames)
+	return readFrames(db.opts.Path+"-wal", db.pageSize, skipped, frames)
 }
 
 // readFrames reads the headers of the first frames of a -wal file, but for the skipped ones. The last of them must end

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -44,9 +45,12 @@ func replaceSecrets(t *testing.T, server *harness.Server) {
 
 // storeFiles returns the paths of the store's files, and a text that changes with them.
 func storeFiles(server *harness.Server) (paths []string, version string) {
-	paths, _ = filepath.Glob(filepath.Join(server.DataDir(), "member", "snap", "keelson.db*")) // the pattern is valid
-	for _, path := range paths {
-		if info, err := os.Stat(path); err == nil {
+	store := filepath.Join(server.DataDir(), "member", "snap", "keelson.db*")
+	beside, _ := filepath.Glob(store) // the patterns are valid
+	below, _ := filepath.Glob(filepath.Join(store, "*"))
+	for _, path := range append(beside, below...) {
+		if info, err := os.Stat(path); err == nil && !info.IsDir() {
+			paths = append(paths, path)
 			version += fmt.Sprintln(info.Size(), info.ModTime())
 		}
 	}
@@ -61,6 +65,9 @@ func plainTextIn(server *harness.Server, text string) error {
 	}
 	for _, path := range paths {
 		f, err := os.OpenFile(path, os.O_RDWR, 0) // a reader would put off checkpoints for seconds after its end
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // a file of the history has expired
+		}
 		if err != nil {
 			return err
 		}

@@ -352,7 +352,7 @@ func pluginPassesOverMember(l laptop) {
 		l.Fatalf("the history is in %q: %v", histories, err)
 	}
 	for _, path := range histories {
-		check(l.T, os.Remove(path))
+		check(l.T, os.RemoveAll(path))
 	}
 	check(l.T, members[0].Start(l.Context()))
 	check(l.T, members[1].Kill())

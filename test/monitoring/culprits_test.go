@@ -4,6 +4,7 @@
 package monitoring
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -11,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"keelson.io/keelson/test/harness"
 )
@@ -20,7 +23,7 @@ const crowdedJob = "crowded-etcd"
 
 // ofCulprits says whether a query has metrics that a healthy cluster without limits does not have.
 func ofCulprits(expr string) bool {
-	return strings.Contains(expr, "keelson_quota_") || strings.Contains(expr, "keelson_hot_object_")
+	return strings.Contains(expr, "keelson_quota_") || strings.Contains(expr, "keelson_hot_object_") || strings.Contains(expr, "keelson_history_")
 }
 
 func customObject(manager string, bytes int) string {
@@ -28,17 +31,30 @@ func customObject(manager string, bytes int) string {
 		strings.Repeat("x", bytes), manager)
 }
 
+// incompressible returns a value that exceeds the history of the crowded member.
+func incompressible() string {
+	value := make([]byte, 5000)
+	_, _ = rand.Read(value) // never fails
+	return string(value)
+}
+
 // startCrowded starts the member. Until the test ends, it gets writes in a loop: of an object, of a Lease at a rate
 // that heartbeats have, and of another program's key.
 func startCrowded(t *testing.T, opts harness.Options) *harness.Server {
 	t.Helper()
-	opts.Args = append(opts.Args, fmt.Sprint("--quota-backend-bytes=", 32<<20), "--quota-limits=/tenant/=1MiB")
+	opts.Args = append(opts.Args, fmt.Sprint("--quota-backend-bytes=", 32<<20), "--quota-limits=/tenant/=1MiB", "--history-retention=24h,1kB")
 	m := harness.Start(t, harness.Keelson, opts)
 	client := m.Client(t)
 	put := func(key, value string) {
 		if _, err := client.Put(t.Context(), key, value); err != nil {
 			t.Fatal(err)
 		}
+	}
+	for range 3 {
+		put("/registry/pods/shop/web", incompressible())
+	}
+	if _, err := client.Compact(t.Context(), 4, clientv3.WithCompactPhysical()); err != nil {
+		t.Fatal(err)
 	}
 	put("/tenant/configmaps/a/b", customObject("helm", 900<<10))
 	for i := range 52 {
@@ -65,6 +81,7 @@ func (f *fixture) testCulprits(t *testing.T) {
 	want := map[string][]string{
 		"KeelsonQuotaCulprit":       {"filled by reports.example.com", "keelsonctl top"},
 		"KeelsonLimitNearlyReached": {"/tenant/ in crowded-etcd is near its limit", "keelsonctl top"},
+		"KeelsonHistoryShort":       {"is full, and has the pods of only the last"},
 		"KeelsonHotObject":          {"One of the configmaps in", "keelsonctl top"},
 	}
 	for name := range want {

@@ -158,7 +158,7 @@ func TestRestoreOfOneNode(t *testing.T) {
 
 	// After the boot, the kubelet has reached no API server, and the member and the API server crash again and again.
 	createStored(t, n, "late")
-	n.Run(t, "pkill -STOP -x etcd; for file in /var/lib/etcd/member/{wal/*.wal,snap/keelson.db*}; do echo corrupt > $file; done")
+	n.Run(t, "pkill -STOP -x etcd; for file in /var/lib/etcd/member/{wal/*.wal,snap/keelson.db*}; do [ -d $file ] || echo corrupt > $file; done")
 	n.Crash(t)
 	n.Boot(t)
 	n.Wait(t, "journalctl -u kubelet --since -10s | grep 'back-off 40s .*container=etcd'")

@@ -4,6 +4,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,34 +17,55 @@ const (
 	secretsRetentionMetric = "keelson_history_secrets_retention_seconds"
 	completeSinceMetric    = "keelson_history_complete_since_timestamp_seconds"
 	crowdedMetric          = "keelson_history_crowded"
+	crowdedSinceMetric     = "keelson_history_crowded_since_timestamp_seconds"
+
+	// shortHistory is the time below which a full history deserves a warning, as in the alert KeelsonHistoryShort.
+	shortHistory = 3 * time.Hour
+	// namedResources is how many crowded resources a finding names.
+	namedResources = 3
 )
 
-// examineCrowding names the resources that shorten the history. The members get the same writes, so a resource has one
-// finding for all of them.
-func examineCrowding(members []*probedMember) (findings []finding) {
-	shortened := map[string][]*probedMember{} // by resource
+// examineCrowding says how far back a full history reaches, and which resources limit that. Ordinary writes can fill
+// the history too, so only a short history is a warning, and no resource is blamed. The members get the same writes,
+// so they have one finding.
+func examineCrowding(members []*probedMember) []finding {
+	var full []string
+	begins := map[string]float64{} // by resource
 	for _, p := range members {
-		for resource := range p.metrics.by(crowdedMetric, "resource") {
-			shortened[resource] = append(shortened[resource], p)
+		crowded := p.metrics.by(crowdedMetric, "resource")
+		if len(crowded) > 0 {
+			full = append(full, p.Name)
+		}
+		since := p.metrics.by(crowdedSinceMetric, "resource")
+		for resource := range crowded {
+			begins[resource] = max(begins[resource], cmp.Or(since[resource], p.metrics.value(completeSinceMetric)))
 		}
 	}
-	for _, resource := range slices.Sorted(maps.Keys(shortened)) {
-		var names []string
-		var since float64
-		for _, p := range shortened[resource] {
-			names = append(names, p.Name)
-			since = max(since, p.metrics.value(completeSinceMetric))
-		}
-		text := fmt.Sprintf("the resource %s has taken more than half of the history on %s, so old versions were deleted early",
-			resource, strings.Join(names, ", "))
-		if since > 0 {
-			text += ". The history is complete only since " + time.Unix(int64(since), 0).Format(time.DateTime)
-		}
-		findings = append(findings, finding{levelWarning, historyCheck, "", text,
-			`Run "keelsonctl top" to see who writes these objects, and stop a controller that rewrites them needlessly. ` +
-				"If the writes are normal, raise the size in --history-retention. This warning ends when the deleted versions would have expired."})
+	if len(full) == 0 {
+		return nil
 	}
-	return findings
+	resources := slices.Sorted(maps.Keys(begins))
+	slices.SortStableFunc(resources, func(a, b string) int { return cmp.Compare(begins[b], begins[a]) })
+	since := time.Unix(int64(begins[resources[0]]), 0)
+	f := finding{Level: levelOK, Check: historyCheck}
+	f.Text = fmt.Sprintf("the history is full on %s, and is complete only since %s. The oldest versions were deleted early for %s",
+		strings.Join(full, ", "), since.Format(time.DateTime), nameResources(resources))
+	if time.Since(since) < shortHistory {
+		f.Level = levelWarning
+		f.Do = `Run "keelsonctl top" to see who writes these objects. If the writes are expected, raise the size in --history-retention.`
+	}
+	return []finding{f}
+}
+
+// nameResources names the first of some resources, and counts the others.
+func nameResources(resources []string) string {
+	switch more := len(resources) - namedResources; {
+	case len(resources) == 1:
+		return "the resource " + resources[0]
+	case more > 0:
+		return fmt.Sprintf("the resources %s and %d more", strings.Join(resources[:namedResources], ", "), more)
+	}
+	return "the resources " + strings.Join(resources, ", ")
 }
 
 // examineHistory says whether the members keep old Secrets. Both choices are fine, but one that only some members have

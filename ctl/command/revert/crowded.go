@@ -15,9 +15,9 @@ import (
 	"keelson.io/keelson/undo"
 )
 
-// A resource that takes more than half of the history is crowded: it loses its versions before the others. Nothing
-// tells what these versions were, so a plan without them would look complete. Secrets are the exception. Their names
-// stay, so the plan itself knows which of them it lacks.
+// In a full history, the largest resources are crowded: they lose their versions before the others. Nothing tells what
+// these versions were, so a plan without them would look complete. Secrets are the exception. Their names stay,
+// so the plan itself knows which of them it lacks.
 
 // recreated are the resources of which controllers create most objects.
 var recreated = []string{undo.Pods, "replicasets.apps", "controllerrevisions.apps", "endpoints", "endpointslices.discovery.k8s.io"}

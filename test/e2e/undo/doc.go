@@ -29,13 +29,13 @@
 // They share the wide command, the compaction before it, and whether the member has secrets=0. All follow
 // from a seed's number.
 //
-// In the seeds above 100000, a noisy resource overflows a small history before the undo (noise_test.go). Each round has
-// another such resource. A command must then pass the five rules, or else write nothing and name what it lacks. In that
-// case, it must pass them with --exclude or with the backups.
+// In the seeds above 100000, one to three noisy resources overflow a small history before the undo (noise_test.go). Each
+// round has other such resources. A command must then pass the five rules, or else write nothing and name what it
+// lacks. In that case, it must pass them with --exclude or with the backups.
 //
 //	go test ./undo -timeout 0 -seeds 200    in the directory test/e2e
 //	go test ./undo -seed 17 -v              prints the reports; 17 is in the names of the seed's objects, as s17
-//	go test ./undo -seeds 0 -noisy 64       only noisy seeds, with a round for each noisy resource
+//	go test ./undo -seeds 0 -noisy 64       only noisy seeds, with a round for each kind of noise
 //	go test ./undo -etcd -seeds 48          on a running etcd, and on its snapshot and WAL
 //
 // A seed fixes the steps, but not the order of the controllers' writes. A failure may need its whole round.

@@ -6,13 +6,14 @@ package undo
 import (
 	"encoding/base64"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 
 	"keelson.io/keelson/test/harness"
 )
 
-// This file has the rounds in which a controller rewrites one object until the history overflows.
+// This file has the rounds in which a controller rewrites one to three objects until the history overflows.
 
 const (
 	// lastQuietSeed is the last seed of a round. All later seeds are noisy.
@@ -37,30 +38,48 @@ const (
 	withBackups outcome = "is exact with the backups"
 )
 
-// noise is an object that a controller rewrites.
+// noise has the objects that a controller rewrites, each of another resource.
 type noise struct {
-	object  object
+	objects []object
 	outcome outcome // of at least one command
 }
 
-var noises = []noise{
-	{noisy("discovery.k8s.io/v1", "EndpointSlice", "addressType: IPv4, endpoints: []"), withExclude},
-	{manifest("v1", "Node", key{name: "noisy"}, ""), exact},
-	{noisy(sharedGroup+"/v1", "Allocation", "spec: {}"), withBackups},
-	{noisy("v1", "ConfigMap", ""), withBackups},
-	{noisy("v1", "Secret", ""), withBackups},
-	{noisy("v1", "Pod", "spec: {schedulerName: none, containers: [{name: c, image: noisy}]}"), withBackups},
-	// Namespaces never lose their versions first, so all resources lose them.
-	{manifest("v1", "Namespace", key{name: "noisy"}, ""), withBackups},
+var (
+	noisyNode      = manifest("v1", "Node", key{name: "noisy"}, "")
+	noisyConfigMap = noisy("v1", "ConfigMap", "")
+	noisySecret    = noisy("v1", "Secret", "")
+	noisyCustom    = noisy(sharedGroup+"/v1", "Allocation", "spec: {}")
+	noisyPod       = noisy("v1", "Pod", "spec: {schedulerName: none, containers: [{name: c, image: noisy}]}")
 	// A paused Deployment gets no ReplicaSet, which would have its annotations, too.
-	{noisy("apps/v1", "Deployment", "spec: {paused: true, replicas: 0, selector: {matchLabels: {app: noisy}}, "+template("noisy", "Always")+"}"), withBackups},
+	noisyDeployment = noisy("apps/v1", "Deployment",
+		"spec: {paused: true, replicas: 0, selector: {matchLabels: {app: noisy}}, "+template("noisy", "Always")+"}")
+)
+
+var noises = []noise{
+	{[]object{noisy("discovery.k8s.io/v1", "EndpointSlice", "addressType: IPv4, endpoints: []")}, withExclude},
+	{[]object{noisyNode}, exact},
+	{[]object{noisyCustom, noisyNode}, withBackups},
+	{[]object{noisyConfigMap, noisyPod, noisyCustom}, withBackups},
+	{[]object{noisySecret}, withBackups},
+	{[]object{noisyPod, noisyDeployment}, withBackups},
+	// Namespaces never lose their versions first, so all resources lose them.
+	{[]object{manifest("v1", "Namespace", key{name: "noisy"}, "")}, withBackups},
+	{[]object{noisyDeployment, noisyConfigMap, noisySecret}, withBackups},
 }
 
 func noisy(version, kind, rest string) object {
 	return manifest(version, kind, key{namespace: harness.LivingNamespace, name: "noisy"}, "%s", rest)
 }
 
-func (n *noise) resource() string { return keyOf(n.object).resource }
+func (n *noise) resources() (all []string) {
+	for _, o := range n.objects {
+		all = append(all, keyOf(o).resource)
+	}
+	return all
+}
+
+// resource names all resources of the noise, as --exclude takes them.
+func (n *noise) resource() string { return strings.Join(n.resources(), ",") }
 
 func (n *noise) event(o outcome) string { return "noise: " + n.resource() + ": an undo " + string(o) }
 
@@ -76,10 +95,16 @@ func noiseEvents(rounds int) (all []string) {
 // read only the state at the point in time, and so could not keep what controllers wrote before a deletion.
 func (r *round) losesWholeHistory() bool { return r.noise != nil && r.noise.resource() == namespaces }
 
-// makeNoise creates, rewrites and deletes the noisy object, so that no undo has anything to do for it.
+// makeNoise creates, rewrites and deletes the noisy objects, so that no undo has anything to do for them.
 func (r *round) makeNoise() {
+	for _, o := range r.noise.objects {
+		r.rewrite(o.DeepCopy())
+	}
+}
+
+func (r *round) rewrite(o object) {
 	controller := &writer{t: r.t, plane: r.plane, manager: "noisy-controller"}
-	k := keyOf(controller.create(r.noise.object))
+	k := keyOf(controller.create(o))
 	random := rand.NewChaCha8([32]byte{})
 	content := make([]byte, noisyBytes)
 	for range noisyWrites {
@@ -95,12 +120,14 @@ func (r *round) makeNoise() {
 // lacks says whether a command has ended because of the noise, and says so.
 func (r *round) lacks(c *command) bool {
 	said := c.stderr.String()
-	resource := r.noise.resource()
 	if r.losesWholeHistory() {
 		return strings.Contains(said, "error: ") && strings.Contains(said, "history") && strings.Contains(said, "--fallback")
 	}
-	isNamed := strings.Contains(said, "the history of "+resource+" only begins at revision")
-	return isNamed && strings.Contains(said, "pass --exclude "+resource) && strings.Contains(said, "--fallback")
+	return slices.ContainsFunc(r.noise.resources(), func(resource string) bool {
+		isNamed := strings.Contains(said, "the history of "+resource+" only begins at revision")
+		isAdvised := regexp.MustCompile(`pass --exclude (\S+,)?` + regexp.QuoteMeta(resource)).MatchString(said)
+		return isNamed && isAdvised && strings.Contains(said, "--fallback")
+	})
 }
 
 // cureGaps checks the commands that lack the noisy resource, and runs them again as they advise. The rules then apply

@@ -23,7 +23,7 @@ import (
 var (
 	seeds      = flag.Int("seeds", defaultSeeds, "Number of incidents to draw.")
 	firstSeed  = flag.Uint64("first", 1, "The first of -seeds, so that several processes can share them.")
-	noisySeeds = flag.Int("noisy", defaultNoisySeeds, "Number of further incidents, after which one resource overflows the history.")
+	noisySeeds = flag.Int("noisy", defaultNoisySeeds, "Number of further incidents, after which noisy resources overflow the history.")
 	oneSeed    = flag.Uint64("seed", 0, "Draw only this incident, and print the reports.")
 )
 

@@ -98,7 +98,7 @@ func valueBytes(ctx context.Context, store *controlplane.Datastore) (size int64,
 // SQLite's -wal file has whatever has come since the last checkpoint. Only files with the prefix count.
 func storeBytes(dataDir, prefix string) (size int64, err error) {
 	err = filepath.WalkDir(filepath.Join(dataDir, "member", "snap"), func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || !strings.HasPrefix(entry.Name(), prefix) {
+		if err != nil || entry.IsDir() || !strings.Contains(path, filepath.Join("snap", prefix)) {
 			return err
 		}
 		var stat syscall.Stat_t
