@@ -14,7 +14,7 @@ import (
 	"keelson.io/keelson/sqlstore/wire"
 )
 
-// serverMetrics are the metrics of requests. Those that every request updates are looked up once, here.
+// serverMetrics are the metrics of requests. Those that every request updates are looked up only once.
 type serverMetrics struct {
 	*metrics.Server
 	rpc    *rpcMetrics
@@ -89,20 +89,21 @@ func (m *serverMetrics) proposal(kind wire.Kind) outcomes {
 }
 
 // outcomes observes the durations of one kind of work, by success.
-type outcomes struct{ success, failure prometheus.Observer }
+type outcomes struct{ success, failure func() prometheus.Observer }
 
-// outcomesOf looks up a histogram whose last label is success.
+// outcomesOf returns the outcomes of a histogram whose last label is success. As in etcd, a series appears at its first
+// use, because most kinds of requests never occur.
 func outcomesOf(h *prometheus.HistogramVec, labels ...string) outcomes {
-	with := func(success bool) prometheus.Observer {
-		return h.WithLabelValues(append(labels[:len(labels):len(labels)], strconv.FormatBool(success))...)
+	with := func(success bool) func() prometheus.Observer {
+		return metrics.AtFirstUse(h, append(labels[:len(labels):len(labels)], strconv.FormatBool(success))...)
 	}
 	return outcomes{success: with(true), failure: with(false)}
 }
 
 func (o outcomes) observe(took time.Duration, err error) {
 	if err != nil {
-		o.failure.Observe(took.Seconds())
+		o.failure().Observe(took.Seconds())
 		return
 	}
-	o.success.Observe(took.Seconds())
+	o.success().Observe(took.Seconds())
 }

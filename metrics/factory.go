@@ -4,6 +4,8 @@
 package metrics
 
 import (
+	"sync"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
@@ -39,6 +41,12 @@ func (f factory) histogram(name, help string, buckets []float64) prometheus.Hist
 
 func (f factory) histograms(name, help string, buckets []float64, labels ...string) *prometheus.HistogramVec {
 	return f.auto.NewHistogramVec(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets}, labels)
+}
+
+// AtFirstUse returns a function that creates the series of a histogram when it is first called. Prometheus would store
+// each bucket of an unused series. Later calls neither look up the labels nor allocate.
+func AtFirstUse(h *prometheus.HistogramVec, labels ...string) func() prometheus.Observer {
+	return sync.OnceValue(func() prometheus.Observer { return h.WithLabelValues(labels...) })
 }
 
 // doubling returns n upper bounds of buckets, as in etcd: first, and then always twice the previous bound.

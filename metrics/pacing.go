@@ -11,7 +11,7 @@ import (
 
 // Pacing has the metrics of writes that wait before they enter the log.
 type Pacing struct {
-	heartbeats, large prometheus.Observer
+	heartbeats, large func() prometheus.Observer
 	refused           prometheus.Counter
 }
 
@@ -22,18 +22,18 @@ func NewPacing(reg prometheus.Registerer, waitingBytes func() float64) *Pacing {
 	waits := f.histograms("keelson_write_pacing_wait_seconds",
 		"Time that a group of node heartbeats, or a large write, waited to enter the raft log.", doubling(0.001, 14), "kind")
 	return &Pacing{
-		heartbeats: waits.WithLabelValues("heartbeats"),
-		large:      waits.WithLabelValues("large"),
+		heartbeats: AtFirstUse(waits, "heartbeats"),
+		large:      AtFirstUse(waits, "large"),
 		refused: f.counter("keelson_write_pacing_refused_total", "Large writes that were rejected because the raft log had "+
 			"no room for them in time."),
 	}
 }
 
 // Gathered notes the wait of a group of heartbeats.
-func (p *Pacing) Gathered(waited time.Duration) { p.heartbeats.Observe(waited.Seconds()) }
+func (p *Pacing) Gathered(waited time.Duration) { p.heartbeats().Observe(waited.Seconds()) }
 
 // Delayed notes the wait of a large write.
-func (p *Pacing) Delayed(waited time.Duration) { p.large.Observe(waited.Seconds()) }
+func (p *Pacing) Delayed(waited time.Duration) { p.large().Observe(waited.Seconds()) }
 
 // Refused counts a large write that has found no room.
 func (p *Pacing) Refused() { p.refused.Inc() }

@@ -96,7 +96,7 @@ func TestHeartbeatsInMixedCluster(t *testing.T) {
 		})
 	}
 	gathers := func(s *harness.Server) bool {
-		return !strings.Contains(mustAnswer(t, s.URL()+"/metrics"), `keelson_write_pacing_wait_seconds_count{kind="heartbeats"} 0`)
+		return strings.Contains(mustAnswer(t, s.URL()+"/metrics"), `keelson_write_pacing_wait_seconds_count{kind="heartbeats"}`)
 	}
 	wantSoon(t, "a group of heartbeats", func() error {
 		if !gathers(paced) {
