@@ -5,9 +5,9 @@
 // power cut tears the store, "snapshot restore --etcd-wal" rolls that snapshot forward.
 //
 // Package schedule makes and verifies it. While its directory exists, the WAL renames the segments that it purges
-// (raftlog/disk/spare.go). The Keeper makes the next snapshot when the last one needs such a segment or is almost a day
-// old, after a change of membership, and after a snapshot from the leader. It removes what no snapshot needs. The
-// directory is its only memory.
+// (raftlog/disk/spare.go). The Keeper makes the next snapshot when these segments are larger than the store, when the
+// last snapshot is almost a day old, after a change of membership, and after a snapshot from the leader. The members
+// take turns (turns.go). The Keeper removes what no snapshot needs. The directory is its only memory.
 //
 // A schedule does not prove that there are backups. So the Keeper goes on until it sees one (backups.go).
 //

@@ -71,6 +71,7 @@ type Keeper struct {
 	isLoaded    bool
 	settles     time.Time // when the older one may go
 	nextAttempt time.Time
+	dueSince    time.Time // zero unless this member waits for its turn
 	isTooLarge  bool
 	// restores is the store's count of snapshots from a leader when the newest spare snapshot was begun.
 	restores int
@@ -145,16 +146,19 @@ func (k *Keeper) step(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	isDue := len(k.snapshots) == 0
-	if len(k.snapshots) == 1 {
-		isDue = purged > 0 || k.oldestAge() >= renewAge || k.clusterHasChanged()
-	}
-	// The copy and the snapshot exist together. The margin keeps the next segment from removing it at once.
-	if isDue && !k.Clock.Now().Before(k.nextAttempt) && !k.lacksRoom(2*size+space.OthersShare) {
+	mayAdd := !k.Clock.Now().Before(k.nextAttempt) && k.isDue(size, purged) && !k.lacksRoom(roomToAdd(size))
+	if !mayAdd {
+		k.dueSince = time.Time{}
+	} else if k.isUrgent(size, purged) || k.hasTurn(ctx) {
+		k.dueSince = time.Time{}
 		k.add(ctx)
 	}
 	return k.dropOldest(ctx, purged)
 }
+
+// roomToAdd is the free space for a snapshot of a store. The copy and the snapshot exist together. The margin keeps the
+// next segment from removing the snapshot at once.
+func roomToAdd(size int64) int64 { return 2*size + space.OthersShare }
 
 // noteSize warns once when the store has outgrown the limit.
 func (k *Keeper) noteSize(size int64) {
