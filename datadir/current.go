@@ -166,16 +166,15 @@ func (d Dir) logAfter(store *sqldb.State) (*disk.Recovered, error) {
 	if err != nil {
 		return nil, err
 	}
-	last := log.Snapshot.GetIndex()
-	term := log.Snapshot.GetTerm()
-	if n := len(log.Entries); n > 0 {
-		last = log.Entries[n-1].GetIndex()
-		term = log.Entries[n-1].GetTerm()
+	isReplaced, err := replaced(log, store)
+	if err != nil {
+		return nil, err
 	}
+	last, term := log.Last()
 	ahead := last < store.AppliedIndex
 	// Terms never fall, so a WAL that has reached a later term can't go on to the store's entry.
 	unreachable := ahead && term > store.AppliedTerm
-	if replaced(log, store) || unreachable {
+	if isReplaced || unreachable {
 		return nil, d.abandoned(store.AppliedIndex, store.AppliedTerm)
 	}
 	if ahead {
@@ -191,15 +190,19 @@ func (d Dir) logAfter(store *sqldb.State) (*disk.Recovered, error) {
 // replaced reports whether the WAL has another entry than the store's last one. An etcd with --force-new-cluster drops
 // the entries of which the WAL does not say yet that they are committed, and the store may have them. In their place it
 // writes the removal of each other member, with the old term.
-func replaced(log *disk.Recovered, state *sqldb.State) bool {
-	for _, e := range log.Entries {
-		if e.GetIndex() == state.AppliedIndex && state.AppliedTerm != 0 { // etcd notes the term since 3.5
-			return e.GetTerm() != state.AppliedTerm || slices.ContainsFunc(state.Members, func(m sqldb.Member) bool {
+func replaced(log *disk.Recovered, state *sqldb.State) (isReplaced bool, err error) {
+	if state.AppliedTerm == 0 { // etcd notes the term since 3.5
+		return false, nil
+	}
+	err = log.Each(state.AppliedIndex-1, func(e *raftpb.Entry) error {
+		if e.GetIndex() == state.AppliedIndex {
+			isReplaced = e.GetTerm() != state.AppliedTerm || slices.ContainsFunc(state.Members, func(m sqldb.Member) bool {
 				return !m.Removed && removes(e, m.ID)
 			})
 		}
-	}
-	return false
+		return nil
+	})
+	return isReplaced, err
 }
 
 // sharesHistory reports whether keelson's newest write is in etcd's store, or in the WAL between the two stores. Index
@@ -215,9 +218,12 @@ func (d Dir) sharesHistory(own ownStore, etcd *sqldb.State, log *disk.Recovered)
 	if row.Revision <= etcd.Revision {
 		return boltfile.Holds(d.Backend(), &row)
 	}
-	return slices.ContainsFunc(after(log.Entries, etcd.AppliedIndex), func(e *raftpb.Entry) bool {
-		return e.GetIndex() <= own.AppliedIndex && mayWrite(e, &row)
-	}), nil
+	found := false
+	err = log.Each(etcd.AppliedIndex, func(e *raftpb.Entry) error {
+		found = found || (e.GetIndex() <= own.AppliedIndex && mayWrite(e, &row))
+		return nil
+	})
+	return found, err
 }
 
 // mayWrite reports whether an entry can be the one that wrote a row.
@@ -232,7 +238,7 @@ func mayWrite(e *raftpb.Entry, row *sqldb.Row) bool {
 }
 
 // CheckEntry returns an error if the WAL contradicts the last entry of keelson's store. It is for the start, which
-// reports the other faults of logAfter by itself, and has no memory to read the WAL twice.
+// reports the other faults of logAfter by itself, and need not read the entries for this.
 //
 // An entry with which a restore has begun the WAL contradicts nothing: etcdctl 3.4 gives the store its index, but
 // leaves the term of the former cluster there.

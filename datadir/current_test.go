@@ -39,7 +39,7 @@ func TestSharesHistory(t *testing.T) {
 		"no row and a lower revision": {sqldb.Row{Revision: 4}, entry(11, 0, "key value"), false},
 	} {
 		own := ownStore{sqldb.State{AppliedIndex: 11, Revision: test.newest.Revision}, func() (sqldb.Row, error) { return test.newest, nil }}
-		log := &disk.Recovered{Entries: []*raftpb.Entry{test.entry}}
+		log := &disk.Recovered{Appended: []*raftpb.Entry{test.entry}}
 		if got, err := New(t.TempDir(), "").sharesHistory(own, etcd, log); err != nil || got != test.want {
 			t.Errorf("%s: got %t, %v", name, got, err)
 		}

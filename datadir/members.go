@@ -48,13 +48,17 @@ func membershipAt(log *disk.Recovered, snapshot []byte, store *sqldb.State) (*bo
 		}
 		c.begin(first, log.Snapshot.GetConfState())
 	}
-	for _, e := range log.Entries {
+	err = log.Each(0, func(e *raftpb.Entry) error {
 		if e.GetIndex() > store.AppliedIndex {
-			break
+			return nil
 		}
 		if err := c.apply(e); err != nil {
-			return nil, fmt.Errorf("cannot decode the membership change in WAL entry %d: %w", e.GetIndex(), err)
+			return fmt.Errorf("cannot decode the membership change in WAL entry %d: %w", e.GetIndex(), err)
 		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	if err := c.checkVotes(log.Snapshot.GetConfState(), stored); err != nil {
 		return nil, err

@@ -58,7 +58,7 @@ func TestListedAsVoter(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		log := &disk.Recovered{Snapshot: snapshot.GetMetadata(), Entries: []*raftpb.Entry{test.entry}}
+		log := &disk.Recovered{Snapshot: snapshot.GetMetadata(), Appended: []*raftpb.Entry{test.entry}}
 		got, err := membershipAt(log, snapshot.GetData(), stateAt(index+1, test.conf, true))
 		switch {
 		case (err != nil) != test.refused:

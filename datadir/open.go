@@ -130,7 +130,9 @@ func (s *Stopped) open(ctx context.Context) error {
 		return nil
 	}
 	if s.log, err = d.logAfter(&s.State); err == nil {
-		s.Entries = after(s.log.Entries, s.State.AppliedIndex)
+		if s.Entries, err = s.log.Entries(s.State.AppliedIndex); err != nil {
+			return err
+		}
 	} else if d.isRestoring(ctx) {
 		s.LogErr = fmt.Errorf("the member in %s has received a newer store from another member, but has not installed it yet. "+
 			"Start keelson on the data directory, stop it, and retry", d.Data)

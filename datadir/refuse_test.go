@@ -60,7 +60,7 @@ func TestMembersThatCannotBeTakenOver(t *testing.T) {
 
 func TestStoreOfAnotherHistory(t *testing.T) {
 	d := New(t.TempDir(), "")
-	log := &disk.Recovered{Entries: []*raftpb.Entry{{Index: new(uint64(10)), Term: new(uint64(2))}}}
+	log := &disk.Recovered{Appended: []*raftpb.Entry{{Index: new(uint64(10)), Term: new(uint64(2))}}}
 	succeed(t, etcdMember().checkHistory(d, log))
 	for name, change := range map[string]func(*Member){
 		"another term":                func(m *Member) { m.State.AppliedTerm++ },
@@ -79,7 +79,7 @@ func TestStoreOfAnotherHistory(t *testing.T) {
 func TestDataOfTheV2API(t *testing.T) {
 	d := New(t.TempDir(), "")
 	const put = "\x08\x01\x12\x03PUT\x1a\x06/1/old" // etcd's v2 Request with an id, a method and a path
-	if _, err := d.checkV2(&disk.Recovered{Entries: []*raftpb.Entry{{Data: []byte(put)}}}); !errors.Is(err, errV2) {
+	if _, err := d.checkV2(&disk.Recovered{Appended: []*raftpb.Entry{{Index: new(uint64(1)), Data: []byte(put)}}}); !errors.Is(err, errV2) {
 		t.Errorf("a write in the WAL: %v", err)
 	}
 

@@ -89,8 +89,9 @@ func (m *leaving) readLog(d Dir) error {
 	if err != nil {
 		return d.misfit(d.Store(), err)
 	}
-	m.Identity, m.state, m.entries = log.Identity, log.HardState, after(log.Entries, applied)
-	return nil
+	m.Identity, m.state = log.Identity, log.HardState
+	m.entries, err = log.Entries(applied)
+	return err
 }
 
 // close closes what is open.

@@ -46,8 +46,8 @@ func TestReplaced(t *testing.T) {
 			entry.Type, entry.Data = raftpb.EntryConfChange.Enum(), removal
 		}
 		state := &sqldb.State{AppliedIndex: index, AppliedTerm: term, Members: []sqldb.Member{{ID: gone, Removed: tc.removed}, {ID: staying}}}
-		if got := replaced(&disk.Recovered{Entries: []*raftpb.Entry{entry}}, state); got != tc.want {
-			t.Errorf("%s: %v", tc.name, got)
+		if got, err := replaced(&disk.Recovered{Appended: []*raftpb.Entry{entry}}, state); err != nil || got != tc.want {
+			t.Errorf("%s: %v, %v", tc.name, got, err)
 		}
 	}
 }

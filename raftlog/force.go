@@ -31,7 +31,7 @@ func (l *Log) forceAlone(rec *disk.Recovered, applied uint64, conf *raftpb.ConfS
 	if err := l.storage.Save(state, entries); err != nil {
 		return fmt.Errorf("raftlog: remove the other members: %w", err)
 	}
-	rec.Entries, rec.HardState = append(rec.Entries, entries...), state
+	rec.Appended, rec.HardState = append(rec.Appended, entries...), state
 	l.opts.Logger.Warn("forced a new cluster without the other members", zap.Int("members-removed", len(entries)), zap.Uint64("commit-index", last))
 	return nil
 }
@@ -44,7 +44,7 @@ func Removals(rec *disk.Recovered, applied uint64, conf *raftpb.ConfState) ([]*r
 	if last < applied {
 		return nil, &StateAheadError{Applied: applied, Last: last}
 	}
-	voter, others, err := membersAtEnd(rec.Entries, applied, conf, id)
+	voter, others, err := membersAtEnd(rec, applied, conf)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,8 @@ func Removals(rec *disk.Recovered, applied uint64, conf *raftpb.ConfState) ([]*r
 
 // membersAtEnd returns whether this member has a vote once all entries are applied, and which other members may exist
 // then. The answer is an estimate: the state machine may refuse some changes.
-func membersAtEnd(entries []*raftpb.Entry, applied uint64, conf *raftpb.ConfState, self uint64) (voter bool, others []uint64, err error) {
+func membersAtEnd(rec *disk.Recovered, applied uint64, conf *raftpb.ConfState) (voter bool, others []uint64, err error) {
+	self := rec.Identity.MemberID
 	members := make(map[uint64]bool)
 	for _, ids := range [][]uint64{conf.GetVoters(), conf.GetVotersOutgoing(), conf.GetLearners(), conf.GetLearnersNext()} {
 		for _, id := range ids {
@@ -65,13 +66,13 @@ func membersAtEnd(entries []*raftpb.Entry, applied uint64, conf *raftpb.ConfStat
 		}
 	}
 	voter = slices.Contains(conf.GetVoters(), self)
-	for _, e := range entries {
-		if e.GetIndex() <= applied || e.GetType() == raftpb.EntryNormal {
-			continue
+	err = rec.Each(applied, func(e *raftpb.Entry) error {
+		if e.GetType() == raftpb.EntryNormal {
+			return nil
 		}
 		change, err := decodeConfChange(e)
 		if err != nil {
-			return false, nil, err
+			return err
 		}
 		for _, c := range change.Changes {
 			members[c.GetNodeId()] = true
@@ -79,9 +80,10 @@ func membersAtEnd(entries []*raftpb.Entry, applied uint64, conf *raftpb.ConfStat
 				voter = c.GetType() == raftpb.ConfChangeAddNode || voter && c.GetType() == raftpb.ConfChangeUpdateNode
 			}
 		}
-	}
+		return nil
+	})
 	delete(members, self)
-	return voter, slices.Sorted(maps.Keys(members)), nil
+	return voter, slices.Sorted(maps.Keys(members)), err
 }
 
 // removals returns entries of the given term that follow last and remove members.

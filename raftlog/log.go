@@ -89,9 +89,9 @@ type known struct {
 	err                                           atomic.Pointer[error]
 }
 
-// Open reads the log, or creates it, and starts it. Entries that sm does not hold are applied in the background. The
-// options and the data on disk are checked before anything is written. Errors: all faults of opts at once,
-// disk.ErrHeld, *disk.CorruptError, *disk.GapError, *disk.IdentityError, *StateAheadError.
+// Open reads the log, or creates it, and starts it. Entries that sm does not hold are applied in the background, if
+// they fit into memory. The options and the data on disk are checked before anything is written. Errors: all faults of
+// opts at once, disk.ErrHeld, *disk.CorruptError, *disk.GapError, *disk.IdentityError, *StateAheadError.
 func Open(opts Options, sm StateMachine) (*Log, error) {
 	l, err := prepare(opts, sm)
 	if err != nil {
@@ -182,7 +182,10 @@ func (l *Log) open() error {
 		err = l.forceAlone(rec, applied, conf)
 	}
 	if err == nil {
-		err = l.startRaft(rec, applied, conf)
+		err = l.resume(rec, applied, conf)
+	}
+	if err == nil {
+		err = l.startRaft(rec)
 	}
 	if err != nil {
 		return errors.Join(err, l.storage.Close())
@@ -192,9 +195,9 @@ func (l *Log) open() error {
 
 // startRaft creates a raft node from the recovered log. If the log is empty, the member waits for a leader to send all
 // data.
-func (l *Log) startRaft(rec *disk.Recovered, applied uint64, conf *raftpb.ConfState) error {
-	l.identity = rec.Identity
-	mem, err := newMemoryLog(rec, applied, conf)
+func (l *Log) startRaft(rec *disk.Recovered) error {
+	applied := l.applied.Load()
+	mem, err := l.recall(rec)
 	if err != nil {
 		return err
 	}
@@ -202,9 +205,6 @@ func (l *Log) startRaft(rec *disk.Recovered, applied uint64, conf *raftpb.ConfSt
 	l.whole = wholeLog{memoryLog: mem}
 	l.storage.BeforePurge(l.beforePurge)
 	mem.applied = l.appliedLocked
-	if l.lastIndex, err = mem.LastIndex(); err != nil {
-		return fmt.Errorf("raftlog: cannot find the end of the raft log: %w", err)
-	}
 	l.rn, err = raft.NewRawNode(l.raftConfig(applied))
 	if err != nil {
 		return fmt.Errorf("raftlog: %w", err)
@@ -214,7 +214,6 @@ func (l *Log) startRaft(rec *disk.Recovered, applied uint64, conf *raftpb.ConfSt
 			l.rn.Tick()
 		}
 	}
-	l.applied.Store(applied)
 	if applied > 0 {
 		term, err := mem.Term(applied)
 		if err != nil {
@@ -226,18 +225,8 @@ func (l *Log) startRaft(rec *disk.Recovered, applied uint64, conf *raftpb.ConfSt
 	l.term.Store(rec.HardState.GetTerm())
 	l.committed.Store(max(rec.HardState.GetCommit(), applied))
 	l.writer.committed = l.committed.Load()
-	if err := mem.recall(rec.Entries, applied, &l.opts); err != nil {
-		return err
-	}
 	if err := l.evictLocked(); err != nil {
 		return err
-	}
-	for _, e := range rec.Entries {
-		if e.GetIndex() > applied {
-			l.unapplied.add(e.GetIndex(), e)
-		} else {
-			l.snapshots.applied.Add(uint64(len(e.GetData())))
-		}
 	}
 	l.setConfLocked(mem.conf, applied)
 	l.opts.Logger.Info("opened the raft log",
@@ -246,7 +235,7 @@ func (l *Log) startRaft(rec *disk.Recovered, applied uint64, conf *raftpb.ConfSt
 		zap.Uint64("snapshot-index", rec.Snapshot.GetIndex()),
 		zap.Uint64("applied-index", applied),
 		zap.Uint64("commit-index", l.committed.Load()),
-		zap.Int("entries", len(rec.Entries)))
+		zap.Uint64("entries", l.lastIndex-rec.Snapshot.GetIndex()))
 	return nil
 }
 

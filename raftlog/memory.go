@@ -9,8 +9,6 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-
-	"keelson.io/keelson/raftlog/disk"
 )
 
 // memoryLog is the part of the log that is in memory: the entries that are not applied and, if there are other members,
@@ -42,44 +40,6 @@ func (m *memoryLog) Snapshot() (*raftpb.Snapshot, error) {
 // begin empties the log. The next entry follows the received snapshot.
 func (m *memoryLog) begin(s *raftpb.Snapshot) error {
 	return m.ApplySnapshot(&raftpb.Snapshot{Metadata: s.GetMetadata()})
-}
-
-// newMemoryLog creates the log from the recovered entries. It continues after the state machine's applied index.
-func newMemoryLog(rec *disk.Recovered, applied uint64, conf *raftpb.ConfState) (*memoryLog, error) {
-	m := &memoryLog{MemoryStorage: raft.NewMemoryStorage(), conf: conf}
-	if m.conf == nil {
-		m.conf = new(raftpb.ConfState)
-	}
-	if applied > 0 && len(m.conf.GetVoters()) == 0 && len(m.conf.GetLearners()) == 0 {
-		return nil, fmt.Errorf("raftlog: the state machine holds entries up to %d and no configuration", applied)
-	}
-	if rec.Snapshot.GetIndex() > 0 {
-		if err := m.ApplySnapshot(&raftpb.Snapshot{Metadata: rec.Snapshot}); err != nil {
-			return nil, fmt.Errorf("raftlog: begin at snapshot %d: %w", rec.Snapshot.GetIndex(), err)
-		}
-	}
-	if err := m.Append(rec.Entries); err != nil {
-		return nil, fmt.Errorf("raftlog: load entries: %w", err)
-	}
-	last, err := m.LastIndex()
-	if err != nil {
-		return nil, err
-	}
-	if applied > last {
-		return nil, &StateAheadError{Applied: applied, Last: last}
-	}
-	state := rec.HardState
-	if state == nil {
-		state = new(raftpb.HardState)
-	}
-	// The commit index on disk lags behind. Applied entries were committed.
-	if commit := max(state.GetCommit(), applied, rec.Snapshot.GetIndex()); commit > 0 {
-		state = &raftpb.HardState{Term: new(state.GetTerm()), Vote: new(state.GetVote()), Commit: new(commit)}
-	}
-	if state.GetCommit() > last {
-		return nil, fmt.Errorf("entries up to %d are committed, but the raft log ends at entry %d", state.GetCommit(), last)
-	}
-	return m, m.SetHardState(state)
 }
 
 // tail records the applied entries that are kept for followers that lag. Guarded by the applier's role.
@@ -123,30 +83,6 @@ func (t *tail) drop(keeps func(index uint64) bool) uint64 {
 	return last
 }
 
-// recall keeps the newest of the entries that are applied, within the bounds for slow followers, and drops the others.
-// Without other members it drops all applied entries.
-func (m *memoryLog) recall(entries []*raftpb.Entry, applied uint64, o *Options) error {
-	from, bytes := applied, uint64(0) // the entries after from stay
-	for i := len(entries) - 1; i >= 0; i-- {
-		index, size := entries[i].GetIndex(), uint64(len(entries[i].GetData()))
-		if index > applied {
-			continue
-		}
-		if !hasOthers(m.conf) || applied-index >= o.SnapshotCatchUpEntries || bytes+size > o.SnapshotCatchUpBytes {
-			break
-		}
-		from, bytes = index-1, bytes+size
-	}
-	m.tail.begin(from)
-	if from < applied {
-		m.tail.add(applied, int(applied-from), bytes)
-	}
-	if err := m.Compact(from); err != nil && !errors.Is(err, raft.ErrCompacted) {
-		return fmt.Errorf("raftlog: drop entries up to %d from memory: %w", from, err)
-	}
-	return nil
-}
-
 // compactEvery is the number of applied entries between attempts to drop some. Each attempt copies the pointers to the
 // remaining entries.
 const compactEvery = 250
@@ -168,7 +104,7 @@ func (l *Log) retain(entries int, bytes uint64) {
 func (l *Log) dropRetained(index uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	last := l.mem.tail.drop(func(batch uint64) bool { return l.keeps(index - batch) })
+	last := l.mem.tail.drop(func(batch uint64) bool { return l.keeps(index-batch, l.mem.tail.bytes) })
 	l.whole.beforeTail = max(l.whole.beforeTail, last)
 	if l.unpinnedLocked() < last {
 		if err := l.whole.evict(last, 0); err != nil {
@@ -182,9 +118,8 @@ func (l *Log) dropRetained(index uint64) error {
 	return l.evictLocked()
 }
 
-// keeps says whether a batch that is behind entries old stays in the tail.
-func (l *Log) keeps(behind uint64) bool {
-	bytes := l.mem.tail.bytes
+// keeps says whether a batch that is behind entries old stays in a tail of so many bytes.
+func (l *Log) keeps(behind, bytes uint64) bool {
 	return hasOthers(l.conf) && behind < l.opts.SnapshotCatchUpEntries && bytes <= l.opts.SnapshotCatchUpBytes
 }
 

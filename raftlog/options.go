@@ -167,7 +167,7 @@ type Storage interface {
 	// Create creates a log for id. The log holds the committed entries that found a cluster, or no entries if the
 	// member joins a cluster. After a crash the log is complete or does not exist.
 	Create(id disk.Identity, entries []*raftpb.Entry) error
-	// Open opens the log and reads it from the newest snapshot that is not newer than applied.
+	// Open opens the log at the newest snapshot that is not newer than applied.
 	Open(id disk.Identity, applied uint64) (*disk.Recovered, error)
 	// Save appends entries and then state (nil or empty: unchanged) and returns when they are durable. An entry
 	// replaces the earlier entry with its index and all entries after that. An error that wraps disk.ErrNotSaved means

@@ -132,14 +132,12 @@ func TestRestartKeepsFewEntries(t *testing.T) {
 	}{{two, 3, 1 << 20, 3}, {two, 1000, 5500, 5}, {two, 1000, 1 << 20, 50}, {two, 1000, 1, 0}, {alone, 1000, 1 << 20, 0}} {
 		rec := &disk.Recovered{}
 		for i := range uint64(60) {
-			rec.Entries = append(rec.Entries, &raftpb.Entry{Index: new(i + 1), Term: new(uint64(1)), Data: make([]byte, 1000)})
+			rec.Appended = append(rec.Appended, &raftpb.Entry{Index: new(i + 1), Term: new(uint64(1)), Data: make([]byte, 1000)})
 		}
-		mem, err := newMemoryLog(rec, 50, test.conf)
+		l := &Log{conf: test.conf, opts: Options{SnapshotCatchUpEntries: test.entries, SnapshotCatchUpBytes: test.bytes}}
+		l.applied.Store(50)
+		mem, err := l.recall(rec)
 		if err != nil {
-			t.Fatal(err)
-		}
-		o := &Options{SnapshotCatchUpEntries: test.entries, SnapshotCatchUpBytes: test.bytes}
-		if err := mem.recall(rec.Entries, 50, o); err != nil {
 			t.Fatal(err)
 		}
 		first, err := mem.FirstIndex()

@@ -70,7 +70,7 @@ func (l *Log) maybeSnapshot(bytes uint64) {
 }
 
 // ReplayBytes returns the payload of the entries that were applied since the last snapshot, in bytes. The next start
-// reads them into memory.
+// reads them again.
 func (l *Log) ReplayBytes() uint64 { return l.snapshots.applied.Load() - l.snapshots.saved.Load() }
 
 // snapshot makes the state machine durable and then releases the log before that point (invariant 3). applied is the

@@ -52,7 +52,7 @@ func (n *node) beingCopied() bool {
 }
 
 // waitsForCopy says whether checkpoints wait. Any reader looks like a copy, so it must not cost the member what its
-// writes need. The wait ends when the log has as many bytes since its last snapshot as a start may read into memory,
+// writes need. The wait ends when the log has as many bytes since its last snapshot as a start may keep in memory,
 // and well before a disk is down to its reserve: the -wal file and the log go on growing for a moment, and a new
 // segment takes 64 MB at once.
 func (n *node) waitsForCopy(w *copywatch.Watch) bool {

@@ -355,7 +355,7 @@ func logOptions(c *config, id start.Identity, logger *zap.Logger) raftlog.Option
 	}
 }
 
-// maxReplayBytes is how much of the log a start usually reads into memory. On a member with little memory it is less.
+// maxReplayBytes is how much of the log a start usually reads. On a member with little memory it is less.
 // After a copy of the data directory has put off snapshots, it is more, up to node.backlog.
 const maxReplayBytes = 64 << 20
 

@@ -72,11 +72,12 @@ func (w *WAL) openAppender(s *scanned, rec *Recovered) (*appender, error) {
 	if err != nil {
 		return nil, err
 	}
+	last, _ := rec.Last()
 	a := &appender{
 		dirPath: w.opts.WALDir, noSync: w.opts.UnsafeNoFsync, log: w.log,
-		metadata: metadata, last: rec.Snapshot.GetIndex() + uint64(len(rec.Entries)),
+		metadata: metadata, last: last,
+		change: last, // any entry may be one, which costs at most a few syncs
 	}
-	a.noteChanges(rec.Entries)
 	if a.dir, err = fileutil.OpenDir(a.dirPath); err != nil {
 		return nil, err
 	}

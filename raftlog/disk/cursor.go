@@ -104,13 +104,13 @@ func (c *Cursor) lookAhead(last, term uint64) error {
 		if r.kind != recordCRC && r.kind != recordMetadata {
 			seen.fault = seen.note(r)
 		}
-		return seen.fault == nil && seen.commit < last
+		return seen.fault == nil && seen.state.commit < last
 	})
 	if seen.fault != nil {
 		err = at.corrupt(seen.fault.Error())
 	}
-	_, log := (&history{events: seen.events, commit: seen.commit}).places()
-	settled := min(seen.commit, last-1)
+	_, log := (&history{events: seen.events, commit: seen.state.commit}).places()
+	settled := min(seen.state.commit, last-1)
 	if log.term(last) == term {
 		settled = last // err is the end of the log, or a write that is going on
 	}

@@ -61,6 +61,15 @@ func mustOpenWAL(t testing.TB, w *WAL, applied uint64) *Recovered {
 	return rec
 }
 
+func entriesIn(t testing.TB, rec *Recovered) []*raftpb.Entry {
+	t.Helper()
+	entries, err := rec.Entries(0)
+	if err != nil {
+		t.Fatalf("read the entries: %v", err)
+	}
+	return entries
+}
+
 func mustClose(t *testing.T, w *WAL) {
 	t.Helper()
 	if err := w.Close(); err != nil {
@@ -185,7 +194,7 @@ func TestFlippedBit(t *testing.T) {
 			case err != nil:
 				t.Fatalf("seed %d: bit at %d flipped: %v", seed, at, err)
 			default:
-				if err := begins(rec.Entries, want); err != nil {
+				if err := begins(entriesIn(t, rec), want); err != nil {
 					t.Fatalf("seed %d: bit at %d flipped: lost: %v", seed, at, err)
 				}
 				mustClose(t, w)
@@ -330,15 +339,15 @@ func tearLastWrite(t *testing.T, rng *rand.Rand, commits, first bool) {
 	}
 	write(t, path, torn)
 	w, rec := mustOpen(t, dir, 0)
-	if err := begins(rec.Entries, want); err != nil {
+	if err := begins(entriesIn(t, rec), want); err != nil {
 		t.Fatal(err)
 	}
 	// The log continues over the torn end, and the new records can be read.
-	n := uint64(len(rec.Entries))
+	n := uint64(len(entriesIn(t, rec)))
 	more := fill(t, w, rng, n+1, 2)
 	mustClose(t, w)
 	w, rec = mustOpen(t, dir, 0)
-	if err := begins(rec.Entries[n:], more); err != nil {
+	if err := begins(entriesIn(t, rec)[n:], more); err != nil {
 		t.Fatalf("after going on: %v", err)
 	}
 	mustClose(t, w)
@@ -380,7 +389,7 @@ func TestDamagedEarlierSegment(t *testing.T) {
 	}
 	write(t, path, content)
 	w, rec := mustOpen(t, dir, 0)
-	if err := begins(rec.Entries, want); err != nil {
+	if err := begins(entriesIn(t, rec), want); err != nil {
 		t.Error(err)
 	}
 	last := want[len(want)-1].GetIndex()
@@ -394,8 +403,8 @@ func TestDamagedEarlierSegment(t *testing.T) {
 	mustClose(t, w)
 	write(t, path, content[:len(content)/2])
 	w, rec = mustOpen(t, dir, last)
-	if rec.Snapshot.GetIndex() != last || len(rec.Entries) != 0 || rec.Snapshot.GetConfState().GetVoters()[0] != testIdentity.MemberID {
-		t.Errorf("opened at %v with %d entries, want %d and none", rec.Snapshot, len(rec.Entries), last)
+	if rec.Snapshot.GetIndex() != last || len(entriesIn(t, rec)) != 0 || rec.Snapshot.GetConfState().GetVoters()[0] != testIdentity.MemberID {
+		t.Errorf("opened at %v with %d entries, want %d and none", rec.Snapshot, len(entriesIn(t, rec)), last)
 	}
 	mustClose(t, w)
 }
@@ -479,7 +488,7 @@ func TestHalfBegunSegment(t *testing.T) {
 	want = append(want, fill(t, w, rand.New(rand.NewPCG(11, 1)), next, 20)...)
 	mustClose(t, w)
 	w, rec := mustOpen(t, dir, 0)
-	if err := begins(rec.Entries, want); err != nil {
+	if err := begins(entriesIn(t, rec), want); err != nil {
 		t.Error(err)
 	}
 	mustClose(t, w)
@@ -504,7 +513,7 @@ func TestLogOnADiskOfItsOwn(t *testing.T) {
 			t.Fatal(err)
 		}
 		mustClose(t, w)
-		if err := begins(rec.Entries, want); err != nil || rec.HardState.GetCommit() != 20 {
+		if err := begins(entriesIn(t, rec), want); err != nil || rec.HardState.GetCommit() != 20 {
 			t.Errorf("%v, state %v", err, rec.HardState)
 		}
 	}

@@ -6,8 +6,6 @@ package disk
 import (
 	"errors"
 	"fmt"
-
-	"go.etcd.io/raft/v3/raftpb"
 )
 
 var (
@@ -23,18 +21,6 @@ var (
 // Identity is the member and the cluster that a log belongs to.
 type Identity struct {
 	MemberID, ClusterID uint64
-}
-
-// Recovered is the content of a log when it was opened.
-type Recovered struct {
-	Identity Identity
-	// Snapshot is the position before the first entry: Entries[0], if any, has the next index. Index is 0 if the
-	// entries start at the beginning. ConfState is the configuration in force at Index.
-	Snapshot *raftpb.SnapshotMetadata
-	// HardState is the last saved state, empty if no state was saved.
-	HardState *raftpb.HardState
-	// Entries are consecutive; those beyond HardState's commit may still be replaced.
-	Entries []*raftpb.Entry
 }
 
 // CorruptError says that a file is damaged where a crash alone cannot have damaged it.

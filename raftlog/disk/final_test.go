@@ -89,7 +89,7 @@ func TestFailedSyncIsRemembered(t *testing.T) {
 				t.Error(err)
 			}
 			w, rec := mustOpen(t, dir, 0)
-			if err := begins(rec.Entries, entriesOf(1, 1, 20)); err != nil {
+			if err := begins(entriesIn(t, rec), entriesOf(1, 1, 20)); err != nil {
 				t.Error(err)
 			}
 			mustClose(t, w)
@@ -139,8 +139,8 @@ func TestReopenDropsSnapshots(t *testing.T) {
 					t.Errorf("newest snapshot: %d, %v, want %d", newest, err, c.newest)
 				}
 				w, rec := mustOpen(t, dir, c.newest)
-				if uint64(len(rec.Entries)) != c.entries {
-					t.Errorf("%d entries, want %d", len(rec.Entries), c.entries)
+				if uint64(len(entriesIn(t, rec))) != c.entries {
+					t.Errorf("%d entries, want %d", len(entriesIn(t, rec)), c.entries)
 				}
 				mustClose(t, w)
 			})
@@ -189,8 +189,8 @@ func TestFullDiskReceived(t *testing.T) {
 	}
 	mustClose(t, w)
 	w, rec := mustOpen(t, dir, 50)
-	if rec.Snapshot.GetIndex() != 50 || len(rec.Entries) != 0 {
-		t.Errorf("opened at %d with %d entries", rec.Snapshot.GetIndex(), len(rec.Entries))
+	if rec.Snapshot.GetIndex() != 50 || len(entriesIn(t, rec)) != 0 {
+		t.Errorf("opened at %d with %d entries", rec.Snapshot.GetIndex(), len(entriesIn(t, rec)))
 	}
 	mustClose(t, w)
 }

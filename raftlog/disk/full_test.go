@@ -69,8 +69,8 @@ func TestTornLogOnAFullDisk(t *testing.T) {
 	defer hog(t, dir, 0)()
 	w, rec := mustOpen(t, dir, 0)
 	mustClose(t, w)
-	if len(rec.Entries) != 1 {
-		t.Errorf("the log has %d entries", len(rec.Entries))
+	if len(entriesIn(t, rec)) != 1 {
+		t.Errorf("the log has %d entries", len(entriesIn(t, rec)))
 	}
 	if _, err := os.Stat(path + ".broken"); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a part of a copy takes space: %v", err)
@@ -115,11 +115,11 @@ func TestFullDisk(t *testing.T) {
 		t.Errorf("only %d saves failed", failures)
 	}
 	w, rec := mustOpen(t, dir, 0)
-	if err := begins(rec.Entries, want); err != nil {
+	if err := begins(entriesIn(t, rec), want); err != nil {
 		t.Error(err)
 	}
-	if len(rec.Entries) != len(want) || rec.HardState.GetTerm() != 6 {
-		t.Errorf("%d entries of %d, state %v", len(rec.Entries), len(want), rec.HardState)
+	if len(entriesIn(t, rec)) != len(want) || rec.HardState.GetTerm() != 6 {
+		t.Errorf("%d entries of %d, state %v", len(entriesIn(t, rec)), len(want), rec.HardState)
 	}
 	mustClose(t, w)
 }
@@ -208,8 +208,8 @@ func TestReopenDropsUnsaved(t *testing.T) {
 	more := fill(t, w, rand.New(rand.NewPCG(8, 2)), next, 1)
 	mustClose(t, w)
 	w, rec := mustOpen(t, dir, 0)
-	if err := begins(rec.Entries, append(want, more...)); err != nil || len(rec.Entries) != len(want)+len(more) || rec.HardState.GetTerm() != 1 {
-		t.Errorf("%d entries, state %v, %v", len(rec.Entries), rec.HardState, err)
+	if err := begins(entriesIn(t, rec), append(want, more...)); err != nil || len(entriesIn(t, rec)) != len(want)+len(more) || rec.HardState.GetTerm() != 1 {
+		t.Errorf("%d entries, state %v, %v", len(entriesIn(t, rec)), rec.HardState, err)
 	}
 	mustClose(t, w)
 }
@@ -299,7 +299,7 @@ func TestTooManyOpenFiles(t *testing.T) {
 	}
 	mustClose(t, w)
 	w, rec := mustOpen(t, dir, 0)
-	if n := uint64(len(rec.Entries)); n != saved+1 {
+	if n := uint64(len(entriesIn(t, rec))); n != saved+1 {
 		t.Errorf("%d entries, want %d", n, saved+1)
 	}
 	mustClose(t, w)

@@ -43,14 +43,15 @@ func openFuzzed(t *testing.T, content []byte, applied uint64) (*Recovered, error
 		return nil, err
 	}
 	mustClose(t, w)
+	first := entriesIn(t, rec)
 	w = newWAL(dir)
 	again, err := w.Open(rec.Identity, applied)
 	if err != nil {
 		t.Fatalf("opened once: %v", err)
 	}
 	mustClose(t, w)
-	if err := begins(again.Entries, rec.Entries); err != nil || len(again.Entries) != len(rec.Entries) {
-		t.Fatalf("%d entries, %d when opened again: %v", len(rec.Entries), len(again.Entries), err)
+	if err := begins(entriesIn(t, again), first); err != nil || len(entriesIn(t, again)) != len(first) {
+		t.Fatalf("%d entries, %d when opened again: %v", len(first), len(entriesIn(t, again)), err)
 	}
 	return rec, nil
 }
@@ -85,11 +86,11 @@ func FuzzDamagedSegment(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if err := begins(want, rec.Entries); err != nil {
+		if err := begins(want, entriesIn(t, rec)); err != nil {
 			t.Fatalf("entries that were never written: %v", err)
 		}
-		if rec.HardState.GetCommit() > uint64(len(rec.Entries)) {
-			t.Fatalf("entries up to %d are committed, and %d are left", rec.HardState.GetCommit(), len(rec.Entries))
+		if rec.HardState.GetCommit() > uint64(len(entriesIn(t, rec))) {
+			t.Fatalf("entries up to %d are committed, and %d are left", rec.HardState.GetCommit(), len(entriesIn(t, rec)))
 		}
 	})
 }

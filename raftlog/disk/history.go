@@ -37,7 +37,7 @@ type history struct {
 func (h *history) prepend(s *segmentScan) {
 	h.events = append(s.events[:len(s.events):len(s.events)], h.events...)
 	if h.commit == 0 {
-		h.commit = s.commit
+		h.commit = s.state.commit
 	}
 }
 
@@ -77,15 +77,6 @@ func (h *history) places() (all []place, log entryRuns) {
 	return all, log
 }
 
-// last returns the index of the last valid entry. Replaced entries may have had higher indexes. A reader that starts at
-// a later snapshot would not see that they were replaced.
-func (h *history) last() uint64 {
-	if _, log := h.places(); len(log) > 0 {
-		return log[len(log)-1].last
-	}
-	return 0
-}
-
 // entryAfter returns the index of the first entry recorded after event i.
 func (h *history) entryAfter(i int) (uint64, bool) {
 	for _, e := range h.events[i:] {
@@ -123,6 +114,14 @@ func (l entryRuns) record(e recorded) entryRuns {
 		l[n-1].last = e.first - 1
 	}
 	return append(l, e)
+}
+
+// last returns the index of the last entry, 0 if there is none. Replaced entries may have had higher indexes.
+func (l entryRuns) last() uint64 {
+	if len(l) == 0 {
+		return 0
+	}
+	return l[len(l)-1].last
 }
 
 // term returns the term of the entry at index, 0 if the log has no such entry.

@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
-
-	"go.etcd.io/etcd/server/v3/storage/wal"
 )
 
 // NewestSnapshot returns the index of the newest committed snapshot in the log in walDir, or false if there is no
@@ -42,7 +40,7 @@ func ReadExtent(walDir string, applied uint64) (Extent, error) {
 		return Extent{}, err
 	}
 	start := s.start.GetIndex()
-	return Extent{Snapshot: start, Last: max(start, s.last), Received: start > s.last}, nil
+	return Extent{Snapshot: start, Last: max(start, s.log.last()), Received: start > s.log.last()}, nil
 }
 
 // Read returns what Open would return for a state machine that holds entries up to applied, and changes nothing. Errors
@@ -52,11 +50,7 @@ func Read(walDir string, applied uint64) (*Recovered, error) {
 	if err != nil {
 		return nil, err
 	}
-	opened, err := wal.OpenForRead(nil, walDir, s.start)
-	if err != nil {
-		return nil, fmt.Errorf("read write-ahead log %s: %w", walDir, err)
-	}
-	rec, err := s.readAll(opened) // which closes the files; Close fails on a log without a directory to sync
+	rec, err := s.recovered()
 	if err != nil {
 		return nil, fmt.Errorf("read write-ahead log %s: %w", walDir, err)
 	}

@@ -38,7 +38,7 @@ func large(first, last uint64) []*raftpb.Entry {
 func saveMore(t *testing.T, dir string) {
 	w := newWAL(dir)
 	w.opts.UnsafeNoFsync, w.opts.MaxWALs, w.opts.MaxSnapshots = false, 0, 0
-	found := mustOpenWAL(t, w, 0).Entries
+	found := entriesIn(t, mustOpenWAL(t, w, 0))
 	n := uint64(len(found))
 	if err := begins(found, large(1, n)); err != nil {
 		t.Fatal(err)

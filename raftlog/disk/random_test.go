@@ -154,7 +154,7 @@ func (e *expected) survives(t *testing.T, dir string, old *expected) *WAL {
 	}
 	e.start = rec.Snapshot.GetIndex()
 	kept := e.start - e.base
-	if got := rec.Entries; !sameEntries(got, old.entries[kept:]) {
+	if got := entriesIn(t, rec); !sameEntries(got, old.entries[kept:]) {
 		n := int(kept) + len(got)
 		if n <= from || n > len(e.entries) || !sameEntries(got, e.entries[kept:n]) {
 			t.Fatalf("after %d: %s, want %s and some of %s", e.start, outline(got), outline(old.entries[kept:]), outline(e.entries[kept:]))
@@ -178,8 +178,8 @@ func (e *expected) check(t *testing.T, dir string) *WAL {
 		t.Fatalf("opened at %d, want %d", at, e.start)
 	}
 	want := e.entries[e.start-e.base:]
-	if !sameEntries(rec.Entries, want) {
-		t.Fatalf("after %d: %s, want %s", e.start, outline(rec.Entries), outline(want))
+	if !sameEntries(entriesIn(t, rec), want) {
+		t.Fatalf("after %d: %s, want %s", e.start, outline(entriesIn(t, rec)), outline(want))
 	}
 	if rec.HardState.GetTerm() != e.term {
 		t.Fatalf("term %d, want %d", rec.HardState.GetTerm(), e.term)

@@ -204,8 +204,8 @@ func TestReceivedSnapshots(t *testing.T) {
 			}
 			defer w.Close()
 			var got []uint64
-			if n := len(rec.Entries); n > 0 {
-				got = []uint64{rec.Entries[0].GetIndex(), rec.Entries[n-1].GetIndex()}
+			if n := len(entriesIn(t, rec)); n > 0 {
+				got = []uint64{entriesIn(t, rec)[0].GetIndex(), entriesIn(t, rec)[n-1].GetIndex()}
 			}
 			if rec.Snapshot.GetIndex() != c.start || !slices.Equal(got, c.entries) {
 				t.Errorf("opened at %d with entries %v, want %d and %v", rec.Snapshot.GetIndex(), got, c.start, c.entries)
@@ -241,7 +241,7 @@ func TestSnapshotsOfOlderSegments(t *testing.T) {
 	}
 	mustClose(t, w)
 	w, rec := mustOpen(t, dir, 23)
-	if at, n := rec.Snapshot.GetIndex(), len(rec.Entries); at != 23 || n != 3 {
+	if at, n := rec.Snapshot.GetIndex(), len(entriesIn(t, rec)); at != 23 || n != 3 {
 		t.Errorf("opened at %d with %d entries, want 23 and 3", at, n)
 	}
 	mustClose(t, w)

@@ -128,11 +128,7 @@ func (p *position) check(rec *Recovered) error {
 	if rec.HardState.GetTerm() < p.state.GetTerm() {
 		return fmt.Errorf("write-ahead log: reopened at term %d, term %d was saved", rec.HardState.GetTerm(), p.state.GetTerm())
 	}
-	start := rec.Snapshot.GetIndex()
-	if p.index <= start {
-		return nil
-	}
-	if at := p.index - start - 1; at >= uint64(len(rec.Entries)) || rec.Entries[at].GetTerm() != p.term {
+	if p.index > rec.Snapshot.GetIndex() && rec.log.term(p.index) != p.term {
 		return fmt.Errorf("write-ahead log: reopened without entry %d of term %d, which was saved", p.index, p.term)
 	}
 	return nil

@@ -4,6 +4,7 @@
 package disk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -130,7 +131,7 @@ func decodeIdentity(metadata []byte) (Identity, error) {
 type segmentScan struct {
 	begin, end uint32 // running checksum before and after
 	events     []recorded
-	commit     uint64    // of the last state
+	state      stateHead // the last one
 	last       entryHead // the last entry's, or the newer snapshot's; index 0 if there is none
 	entries    bool      // there is one
 	records    int
@@ -194,7 +195,7 @@ func (s *segmentScan) note(r record) error {
 			s.good = s.newestAt
 			return fmt.Errorf("entry of term %d before term %d ended", s.newest, state.term)
 		}
-		s.newest, s.commit = 0, state.commit
+		s.newest, s.state = 0, state
 	case recordEntry:
 		e, _, ok := parseEntry(r.data)
 		if !ok {
@@ -235,11 +236,11 @@ type tear struct {
 // scanned is the result of scanning a log: the place to open it at.
 type scanned struct {
 	start *walpb.Snapshot
-	// last is the index of the last valid entry. The segments may hold higher indexes.
-	last uint64
-	tear *tear
-	end  fileEnd
-	crc  uint32 // the running checksum at end
+	log   entryRuns // the valid entries of the segments
+	state stateHead // the last one
+	tear  *tear
+	end   fileEnd
+	crc   uint32 // the running checksum at end
 	// segments are those that were scanned, oldest first.
 	segments []segment
 }
@@ -270,12 +271,14 @@ func scan(all []segment, applied uint64) (*scanned, error) {
 		}
 		first, next = all[i].index, s
 		held.prepend(s)
+		result.state = cmp.Or(result.state, s.state)
 		start, gap := held.start(applied)
 		if gap >= first && gap > 0 {
 			return nil, &GapError{Applied: applied, First: gap + 1}
 		}
 		if start != nil && first <= start.snapshot.GetIndex() {
-			result.start, result.last, result.segments = start.snapshot, held.last(), all[i:]
+			result.start, result.segments = start.snapshot, all[i:]
+			_, result.log = held.places()
 			return result, nil
 		}
 	}

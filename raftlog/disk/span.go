@@ -57,7 +57,7 @@ func (s *Span) add(file openSegment, found *segmentScan) error {
 	s.Bytes += found.good
 	s.endCRC = found.end
 	s.held.events = append(s.held.events, found.events...)
-	s.held.commit = cmp.Or(found.commit, s.held.commit)
+	s.held.commit = cmp.Or(found.state.commit, s.held.commit)
 	return nil
 }
 

@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -80,7 +79,7 @@ func (w *WAL) Identity() (Identity, bool, error) {
 	return ReadIdentity(w.opts.WALDir)
 }
 
-// Open opens the log and reads it from the newest snapshot that is not newer than applied. A zero id accepts the log of
+// Open checks the log and opens it at the newest snapshot that is not newer than applied. A zero id accepts the log of
 // any member. A torn end, which only a crash leaves, is cut off; the original file is kept beside it as .broken.
 func (w *WAL) Open(id Identity, applied uint64) (*Recovered, error) {
 	w.mu.Lock()
@@ -156,13 +155,9 @@ func removeUnused(dir string) error {
 	return nil
 }
 
-// openAt reads the segments from start on and opens them for writing.
+// openAt opens the scanned segments for writing.
 func (w *WAL) openAt(s *scanned) (*Recovered, error) {
-	opened, err := wal.OpenForRead(w.log, w.opts.WALDir, s.start)
-	if err != nil {
-		return nil, w.openError(err)
-	}
-	rec, err := s.readAll(opened)
+	rec, err := s.recovered()
 	if err != nil {
 		return nil, w.openError(err)
 	}
@@ -170,45 +165,6 @@ func (w *WAL) openAt(s *scanned) (*Recovered, error) {
 		return nil, w.openError(err)
 	}
 	return rec, nil
-}
-
-// readAll reads the log from the place that a scan has found, where opened begins.
-func (s *scanned) readAll(opened *wal.WAL) (*Recovered, error) {
-	metadata, state, entries, err := opened.ReadAll()
-	// The scan has found the snapshot's record. It may lie before the segment that the wal package chooses by its name.
-	if err != nil && !errors.Is(err, wal.ErrSnapshotNotFound) {
-		return nil, err
-	}
-	// The wal package ends without an error at a record that it takes for torn.
-	if last := s.start.GetIndex() + uint64(len(entries)); last < s.last {
-		return nil, fmt.Errorf("read entries up to %d of %d", last, s.last)
-	}
-	id, err := decodeIdentity(metadata)
-	if err != nil {
-		return nil, err
-	}
-	first := slices.IndexFunc(entries, func(e *raftpb.Entry) bool { return e.GetIndex() > s.last })
-	if first >= 0 {
-		entries = entries[:first:first]
-	}
-	return &Recovered{
-		Identity: id,
-		Snapshot: &raftpb.SnapshotMetadata{
-			Index: new(s.start.GetIndex()), Term: new(s.start.GetTerm()), ConfState: s.start.GetConfState(),
-		},
-		HardState: raised(state, entries),
-		Entries:   entries,
-	}, nil
-}
-
-// raised returns state with the term of the newest entry, if that term is higher. In this case a torn write lost the
-// state that followed the entries. This member cannot have voted in the term, because it saves a vote before it sends
-// it. If the log continued in the older term, it would look damaged.
-func raised(state *raftpb.HardState, entries []*raftpb.Entry) *raftpb.HardState {
-	if n := len(entries); n > 0 && entries[n-1].GetTerm() > state.GetTerm() {
-		return &raftpb.HardState{Term: new(entries[n-1].GetTerm()), Vote: new(uint64(0)), Commit: new(state.GetCommit())}
-	}
-	return state
 }
 
 func (w *WAL) openError(err error) error {
@@ -221,10 +177,7 @@ func (w *WAL) openError(err error) error {
 // notePosition records the content of an opened log.
 func (w *WAL) notePosition(rec *Recovered) {
 	w.saved.identity = rec.Identity
-	w.saved.index, w.saved.term = rec.Snapshot.GetIndex(), rec.Snapshot.GetTerm()
-	if n := len(rec.Entries); n > 0 {
-		w.saved.index, w.saved.term = rec.Entries[n-1].GetIndex(), rec.Entries[n-1].GetTerm()
-	}
+	w.saved.index, w.saved.term = rec.Last()
 	w.saved.state, w.again = rec.HardState, rec.HardState
 }
 

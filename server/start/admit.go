@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 
+	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/backup/archive"
@@ -127,12 +128,13 @@ func (m *Member) noteWaiting(d Decision) {
 		return // raftlog reports it when it opens the WAL
 	}
 	_, data.Term = log.Last()
-	for _, e := range log.Entries {
-		if e.GetIndex() > data.Stored.Applied && catalog.Writes(e) {
+	_ = log.Each(data.Stored.Applied, func(e *raftpb.Entry) error { // raftlog reports this error, too
+		if catalog.Writes(e) {
 			data.Unapplied++
 			data.Written = cmp.Or(catalog.EntryTime(e), data.Written)
 		}
-	}
+		return nil
+	})
 }
 
 // askPeers returns the answers of one round. A member that has no leader asks no further once its own cluster serves.

@@ -69,10 +69,14 @@ func (l *ledger) sync() { l.synced = l.written.clone() }
 // recovered checks what a log was opened with after a crash. From then on what was recovered is certain.
 func (l *ledger) recovered(rec *disk.Recovered) error {
 	got := durable{snapshot: rec.Snapshot.GetIndex(), snapshotTerm: rec.Snapshot.GetTerm()}
-	if err := got.save(rec.HardState, rec.Entries); err != nil {
+	entries, err := rec.Entries(0)
+	if err != nil {
 		return err
 	}
-	err := l.compare(&got)
+	if err := got.save(rec.HardState, entries); err != nil {
+		return err
+	}
+	err = l.compare(&got)
 	l.written = got
 	l.sync()
 	return err

@@ -186,7 +186,7 @@ func (l *simLog) open(id disk.Identity, applied uint64) (*disk.Recovered, error)
 	}
 	l.state = r.state
 	l.last = r.start.GetIndex() + uint64(len(r.entries))
-	return &disk.Recovered{Identity: l.id, Snapshot: r.start, HardState: r.state, Entries: r.entries}, nil
+	return &disk.Recovered{Identity: l.id, Snapshot: r.start, HardState: r.state, Appended: r.entries}, nil
 }
 
 // read returns the last record of each entry from first to last.
