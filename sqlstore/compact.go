@@ -348,6 +348,9 @@ func (s *Store) deleteRows(ctx context.Context, rows rowSet) error {
 	if err := s.db.now().Flush(ctx); err != nil {
 		return err
 	}
+	if err := s.db.now().EndSweep(ctx); err != nil {
+		return err
+	}
 	start := s.opts.DB.Clock.Now()
 	words := slices.Sorted(maps.Keys(rows))
 	var seqs []int64

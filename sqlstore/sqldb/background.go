@@ -39,9 +39,12 @@ const (
 	deleteEvery = sliceTime
 )
 
-// deletedBeside returns how many rows are deleted beside n new ones. They are more than n, because a compaction should
-// end long before the next one.
-func deletedBeside(n int) int { return 2*n + 1 }
+// deletedBeside returns how many rows are deleted beside some new ones. They are more, because a compaction should end
+// long before the next one.
+//
+// Large rows are deleted much faster. They have pages of their own, which SQLite frees without writing them. If such a
+// page is reused before the next checkpoint, it must be saved in the undo file, but later it need not be.
+func deletedBeside(added summary) int { return max(2*added.rows+1, int(added.bytes/DefaultPageSize)) }
 
 // deletion is a call of Delete: the sequence numbers of the rows. The writer has deleted some of them. For a call of
 // TrimBases, the numbers are ids of bases, and uses is set.

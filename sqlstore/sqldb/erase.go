@@ -4,6 +4,7 @@
 package sqldb
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"math"
@@ -26,6 +27,9 @@ import (
 //     pages in the -wal file are erased (unused.go) just before the checkpoint. The disk gets each of them only once.
 //   - When the deletions are over, a sweep erases the pages that are still free, in slices of ordinary transactions.
 //
+// New rows overwrite free pages too, and a busy disk has no time to write these pages twice. So the sweep pauses in
+// proportion to the new rows, and what they have left is erased before the next deletion at the latest.
+//
 // secure_delete=ON would leave the copies, too. And it would write each freed page twice, to the undo file and as
 // zeros, although new rows or a vacuum take most of these pages a moment later.
 //
@@ -40,6 +44,8 @@ const (
 	eraseTime = 2 * time.Second
 	// sweepPause is the time after which a sweep that has failed goes on. The store works without it.
 	sweepPause = time.Minute
+	// pausePerByte is how long a sweep pauses for each byte of new rows. From 10 MB/s on, it does not run at all.
+	pausePerByte = 100 * time.Nanosecond
 )
 
 // sweep is the work that a sweep has left: the free pages from one number on, and all pages from another, higher one.
@@ -56,6 +62,8 @@ type erasure struct {
 	left    sweep
 	frames  int64 // and the pages in the -wal file after this many frames, unless the sum has its mark
 	retryAt time.Time
+	// pausedUntil is the end of the pause for the last new rows.
+	pausedUntil time.Time
 
 	pending atomic.Bool               // left is not empty
 	asked   atomic.Pointer[time.Time] // the last call of Erase
@@ -171,6 +179,9 @@ func (db *DB) sweepDue(now time.Time) bool {
 	if s.PendingDeletes != 0 || s.Vacuuming {
 		return false
 	}
+	if now.Before(db.erasure.pausedUntil) && !db.erasure.left.hasAll() { // new rows overwrite only free pages
+		return false
+	}
 	asked := db.erasure.asked.Load()
 	if now.Sub(*asked) >= eraseTime {
 		return false // the disk may no longer have the space
@@ -181,6 +192,25 @@ func (db *DB) sweepDue(now time.Time) bool {
 	// Rows that wait for a long CommitInterval are no sign of a busy member.
 	busy := s.BacklogRows != 0 && db.opts.CommitInterval <= db.quietTime()
 	return !busy && now.Sub(db.lastRows) >= db.quietTime()
+}
+
+// EndSweep erases the free pages that the last deletion has left, and that no new row has taken since. The caller calls
+// it before the next deletion, whose pages new rows would take first. Errors: ctx's, and those that end the writer.
+func (db *DB) EndSweep(ctx context.Context) error {
+	var ended atomic.Bool // the job may outlast ctx
+	slice := func() error {
+		if db.erasure.left.hasAll() || !db.maySweep(db.opts.Clock.Now()) { // a sweep of all pages has not paused
+			ended.Store(true)
+			return nil
+		}
+		return db.sweepSlice()
+	}
+	for !ended.Load() {
+		if err := db.ask(ctx, &request{run: slice, aside: true}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // sweepSlice erases some pages. Rows that move meanwhile do so through the -wal file. Errors: those that end the

@@ -258,6 +258,38 @@ func TestSweep(t *testing.T) {
 	}
 }
 
+// TestEndSweep stops the clock after new rows, so that the sweep pauses for ever.
+func TestEndSweep(t *testing.T) {
+	t.Parallel()
+	o := testOptions(t)
+	o.Clock = clockwork.NewFakeClock()
+	s := newSecrets(7)
+	db := open(t, o)
+	s.write(t, db, 3000)
+	gone := s.choose(95)
+	must(t, db.do(t.Context(), func() error {
+		db.Erase()
+		return db.transact(func() error {
+			db.sweepFree()
+			for _, seq := range gone {
+				if err := db.deleteRun(seq, seq); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}))
+	_, err := db.Persist(t.Context())
+	if must(t, err); s.left(t, o.Path) == 0 {
+		t.Fatal("the sweep has not paused")
+	}
+	must(t, db.EndSweep(t.Context()))
+	_, err = db.Persist(t.Context())
+	if must(t, err); s.left(t, o.Path) > 0 {
+		t.Error("deleted rows are left")
+	}
+}
+
 // TestEraseAfterCrash ends the process between a deletion and the checkpoint. Recover copies the -wal file as it is.
 func TestEraseAfterCrash(t *testing.T) {
 	t.Parallel()

@@ -278,7 +278,7 @@ func (db *DB) commit(batches []*queued) error {
 	err := db.transact(func() (err error) {
 		// After a failure, rows and deletions are tried alone.
 		if db.rowRetry.err == nil && db.deleteRetry.err == nil && !db.paused() {
-			if deleted, err = db.deleteSome(deletedBeside(done.rows), deleteTime, sliceBytes+done.bytes); err != nil {
+			if deleted, err = db.deleteSome(deletedBeside(done), deleteTime, sliceBytes+done.bytes); err != nil {
 				return err
 			}
 		}
@@ -289,6 +289,7 @@ func (db *DB) commit(batches []*queued) error {
 	}
 	if done.rows > 0 {
 		db.lastRows = db.opts.Clock.Now()
+		db.erasure.pausedUntil = db.lastRows.Add(time.Duration(done.bytes) * pausePerByte)
 	}
 	db.deleted(deleted)
 	db.mu.Lock()
