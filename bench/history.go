@@ -4,9 +4,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	cryptorand "crypto/rand"
 	"errors"
+	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -51,6 +55,45 @@ func compact(ctx context.Context, c *client, physical bool) error {
 		_, err = c.kv(0).Compact(ctx, &pb.CompactionRequest{Revision: now.Header.Revision, Physical: physical})
 	}
 	return err
+}
+
+// compactionCPU rewrites some large Secrets before each of several compactions. The value is the median of the CPU time
+// from the request until the server is at rest again.
+func compactionCPU(ctx context.Context, s *server) (measurement, error) {
+	const secrets, rewritten, secretBytes, compactions = 600, 60, 100_000, 15
+	c, err := dial(s.addresses, 10)
+	if err != nil {
+		return measurement{}, err
+	}
+	defer c.close()
+	write := func(first, count int) error {
+		value := make([]byte, secretBytes)
+		for n := range count {
+			_, _ = cryptorand.Read(value) // never fails
+			if err := c.put(ctx, 0, fmt.Sprint("/registry/secrets/shop/release-", (first+n)%secrets), value); err != nil {
+				return err
+			}
+		}
+		_, err := s.rest(ctx)
+		return err
+	}
+	if err := write(0, secrets); err != nil {
+		return measurement{}, err
+	}
+	var all []measurement
+	for i := range compactions {
+		if err := write(i*rewritten, rewritten); err != nil {
+			return measurement{}, err
+		}
+		m, err := s.metered(ctx, func() (float64, latencies, error) { return 0, nil, compact(ctx, c, true) })
+		if err != nil {
+			return measurement{}, err
+		}
+		m.value = inMilliseconds(m.cpu)
+		all = append(all, m)
+	}
+	slices.SortFunc(all, func(a, b measurement) int { return cmp.Compare(a.value, b.value) })
+	return all[len(all)/2], nil
 }
 
 // historySize makes a day of a cluster: updates of pods in turn, and as many compactions as kube-apiserver makes. The

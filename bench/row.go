@@ -113,6 +113,7 @@ func smallRows(cfg config) []row {
 			milliseconds, watching, single, expiryDelay(d)},
 		{"compaction", "time that puts lose to a compaction of " + many + " versions",
 			milliseconds, compacting, single, besideCompaction(manyP, d)},
+		{"compaction-cpu", "CPU time of a compaction of 6 MB of Secrets", milliseconds, compacting, single, compactionCPU},
 		{"history", "update of a Pod of 1 KiB, 100 clients, beside compactions", perSecond, compacting, single, updatePods(d)},
 		{"history-size", "history of " + thousands(manyP) + " updates of " + thousands(pods/4) + " Pods on the disk",
 			megabytes, remembering, single, historySize(pods/4, manyP)},

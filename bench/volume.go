@@ -33,6 +33,7 @@ type volumeResult struct {
 	took              time.Duration
 	traffic           []traffic // of each disk
 	storeBytes, limit int64
+	updatedBytes      int64 // of the values that keep-up has written
 	memory            memoryUse
 	latencies         latencies
 	notes             []string
@@ -52,6 +53,10 @@ func (r *volumeResult) String() string {
 	}
 	read := func(t traffic) int64 { return t.readBytes }
 	written := func(t traffic) int64 { return t.writtenBytes }
+	notes := r.notes
+	if r.updatedBytes > 0 {
+		notes = append(slices.Clone(notes), each("%.1f bytes written for each byte of the updates", r.updatedBytes, written))
+	}
 	return "| " + strings.Join([]string{
 		r.row, cmp.Or(string(r.cache), "-"), r.peer, orDash(r.took.Seconds()), each("%.0f", 1, func(t traffic) int64 { return t.reads }),
 		each("%.0f", 1e6, read), each("%.1f", r.storeBytes, read),
@@ -59,7 +64,7 @@ func (r *volumeResult) String() string {
 		orDash(float64(r.limit) / 1e6), orDash(float64(r.memory.anonymous) / 1e6),
 		orDash(float64(r.memory.resident) / 1e6), orDash(float64(r.memory.workingSet) / 1e6),
 		orDash(inMilliseconds(r.latencies.percentile(0.99))), orDash(inMilliseconds(r.latencies.percentile(1))),
-		strings.Join(r.notes, "; "),
+		strings.Join(notes, "; "),
 	}, " | ") + " |\n"
 }
 

@@ -67,6 +67,7 @@ func (s *volumeStep) raiseRate(ctx context.Context) (best int, reason string, _ 
 		if err != nil {
 			return best, "", err
 		}
+		s.result.updatedBytes += int64(len(out.latencies) * s.store.secrets.bytes)
 		ended, _ := slices.BinarySearch(compactions, finished+1)
 		if rates := (ended - 1) / keepUpPeriods; rates > 0 { // the first compaction had no updates to remove
 			best = keepUpRates[rates-1]
