@@ -14,6 +14,8 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore"
+	"keelson.io/keelson/sqlstore/past"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
@@ -37,6 +39,9 @@ func (d Dir) Snap() string { return filepath.Join(d.Data, "member", "snap") }
 
 // Store returns the path of keelson's SQLite file.
 func (d Dir) Store() string { return filepath.Join(d.Snap(), "keelson.db") }
+
+// HistoryDir has the blocks of the object history.
+func (d Dir) HistoryDir() string { return past.Dir(sqlstore.HistoryPath(d.Store())) }
 
 // Served returns the path of the file that says when the member has served. It may be missing.
 func (d Dir) Served() string { return filepath.Join(d.Snap(), "keelson.served") }

@@ -49,7 +49,7 @@ func (d Dir) keepCopy(ctx context.Context, parent string) (path string, err erro
 	if err := needRoom(parent, bytes, "a copy of the member"); err != nil {
 		return "", err
 	}
-	if err := errors.Join(os.MkdirAll(to.historyDir(), 0o700), os.Mkdir(to.WAL, 0o700)); err != nil {
+	if err := errors.Join(os.MkdirAll(to.HistoryDir(), 0o700), os.Mkdir(to.WAL, 0o700)); err != nil {
 		return "", err
 	}
 	for from, target := range files {
@@ -57,7 +57,7 @@ func (d Dir) keepCopy(ctx context.Context, parent string) (path string, err erro
 			return "", fmt.Errorf("cannot make a copy of the member's data: %w", err)
 		}
 	}
-	if err := errors.Join(d.share(to), syncDir(to.historyDir()), syncDir(to.Snap()), syncDir(to.WAL), syncDir(to.member()), syncDir(to.Data)); err != nil {
+	if err := errors.Join(d.share(to), syncDir(to.HistoryDir()), syncDir(to.Snap()), syncDir(to.WAL), syncDir(to.member()), syncDir(to.Data)); err != nil {
 		return "", err
 	}
 	path = filepath.Join(parent, KeptName("recover", clockwork.NewRealClock().Now()))
@@ -95,7 +95,7 @@ func (d Dir) filesFor(to Dir) (files map[string]string, bytes int64, err error) 
 		return nil, 0, err
 	}
 	for _, name := range blocks {
-		files[filepath.Join(d.historyDir(), name)] = filepath.Join(to.historyDir(), name)
+		files[filepath.Join(d.HistoryDir(), name)] = filepath.Join(to.HistoryDir(), name)
 	}
 	for path := range files {
 		switch info, err := os.Stat(path); {
@@ -109,9 +109,6 @@ func (d Dir) filesFor(to Dir) (files map[string]string, bytes int64, err error) 
 	}
 	return files, bytes, nil
 }
-
-// historyDir returns the directory with the blocks of the object history.
-func (d Dir) historyDir() string { return past.Dir(sqlstore.HistoryPath(d.Store())) }
 
 // share gives a copy that root has made to the user of the member.
 func (d Dir) share(to Dir) error {

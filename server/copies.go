@@ -15,7 +15,7 @@ import (
 
 // watchCopies begins to notice copies of the data directory. The node also runs without the watch.
 func (n *node) watchCopies(dir datadir.Dir, clock clockwork.Clock) {
-	w, err := copywatch.New(copywatch.Options{Store: dir.Store(), LogDir: dir.WAL, Now: clock.Now})
+	w, err := copywatch.New(copywatch.Options{Store: dir.Store(), HistoryDir: dir.HistoryDir(), LogDir: dir.WAL, Now: clock.Now})
 	if err != nil {
 		n.logger.Warn("cannot detect when the data directory is being copied, so a copy that is made while the member runs may be "+
 			"inconsistent", zap.Error(err))

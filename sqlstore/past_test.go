@@ -257,7 +257,8 @@ func copyHistory(t *testing.T, from, to string) {
 		}
 	}
 	blocks := past.Dir(HistoryPath(to))
-	if err := errors.Join(os.RemoveAll(blocks), os.CopyFS(blocks, os.DirFS(past.Dir(HistoryPath(from))))); err != nil {
+	err := errors.Join(os.RemoveAll(blocks), os.CopyFS(blocks, os.DirFS(past.Dir(HistoryPath(from)))))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		t.Fatal(err)
 	}
 }

@@ -6,6 +6,8 @@ package sqlstore
 import (
 	"bytes"
 	"context"
+	"errors"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -46,7 +48,7 @@ func (s *Store) syncForHistory(ctx context.Context) bool {
 		select {
 		case err := <-synced:
 			return err == nil
-		case <-time.After(time.Second):
+		case <-s.opts.DB.Clock.After(time.Second):
 			if s.compactor.hurry.Load() {
 				cancel()
 			}
@@ -99,37 +101,38 @@ func (s *Store) skipOversized(ctx context.Context, run *past.Run, rev int64, a *
 		return nil
 	}
 	sizes := map[string]int64{}
-	for cursor, more := "", true; more; {
-		var step []obsolete
-		step, cursor, more = s.findObsolete(cursor, rev)
-		for _, w := range writesOf(run, step) {
+	for writes := range s.obsoleteWrites(run, rev) {
+		for _, w := range writes {
 			sizes[w.resource] += int64(w.Size)
 		}
 	}
 	for _, resource := range slices.Sorted(maps.Keys(sizes)) {
-		if resource != "" && sizes[resource] > limit {
-			run.SkipOversized(ctx, resource, func(add func(*past.Version) error) error {
-				return s.eachObsolete(ctx, run, rev, resource, a, func(w write, r sqldb.Row) error {
-					if err := add(&past.Version{Row: r, End: w.end}); err != nil {
-						return err
-					}
-					return p.rest(ctx)
-				})
-			})
+		if resource == "" || sizes[resource] <= limit {
+			continue
 		}
+		run.SkipOversized(ctx, resource, func(add func(*past.Version) error) error {
+			try := func(w write, r sqldb.Row) error { return errors.Join(add(&past.Version{Row: r, End: w.end}), p.rest(ctx)) }
+			for writes := range s.obsoleteWrites(run, rev) {
+				writes = slices.DeleteFunc(writes, func(w write) bool { return w.resource != resource })
+				if err := s.readWrites(ctx, writes, nil, a, try); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
 	}
 	return ctx.Err()
 }
 
-// eachObsolete passes the rows of a resource that a compaction removes to fn. Errors: those of readWrites.
-func (s *Store) eachObsolete(ctx context.Context, run *past.Run, rev int64, resource string, a *sqldb.Arena, fn func(write, sqldb.Row) error) error {
-	for cursor, more := "", true; more; {
-		var step []obsolete
-		step, cursor, more = s.findObsolete(cursor, rev)
-		writes := slices.DeleteFunc(writesOf(run, step), func(w write) bool { return w.resource != resource })
-		if err := s.readWrites(ctx, writes, nil, a, fn); err != nil {
-			return err
+// obsoleteWrites yields writesOf each step of a compaction, and removes nothing.
+func (s *Store) obsoleteWrites(run *past.Run, rev int64) iter.Seq[[]write] {
+	return func(yield func([]write) bool) {
+		for cursor, more := "", true; more; {
+			var step []obsolete
+			step, cursor, more = s.findObsolete(cursor, rev)
+			if !yield(writesOf(run, step)) {
+				return
+			}
 		}
 	}
-	return nil
 }

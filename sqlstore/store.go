@@ -114,7 +114,8 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 	s.db.set(s.ctx, db)
 	s.past = past.Open(ctx, past.Options{
 		Path: HistoryPath(s.opts.DB.Path), Retention: s.opts.History, Clock: s.opts.DB.Clock, Logger: s.log,
-		Bytes: s.opts.Metrics.HistoryBytes, Failures: s.opts.Metrics.HistoryFailures, OnError: s.opts.OnError,
+		BeingCopied: s.opts.DB.BeingCopied,
+		Bytes:       s.opts.Metrics.HistoryBytes, Failures: s.opts.Metrics.HistoryFailures, OnError: s.opts.OnError,
 		CompleteSince: s.opts.Metrics.HistoryCompleteSince,
 		Crowded:       s.opts.Metrics.HistoryCrowded, CrowdedSince: s.opts.Metrics.HistoryCrowdedSince,
 	})

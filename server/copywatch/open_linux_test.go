@@ -80,6 +80,26 @@ func TestSlowCopy(t *testing.T) {
 	}
 }
 
+// TestCopyOfTheHistory reads a file of the history, whose directory is made after the start, and then made again.
+func TestCopyOfTheHistory(t *testing.T) {
+	f := watched(t)
+	dir := f.options().HistoryDir
+	for range 2 {
+		check(t, os.RemoveAll(dir))
+		write(t, filepath.Join(dir, "1.zst"))
+		f.settle(t)
+		f.activeFor(1)
+		end := holdOpen(t, filepath.Join(dir, "1.zst"))
+		if active := f.activeFor(60); active != 60 {
+			t.Errorf("the file is open for 60 s, and the copy lasts %d s", active)
+		}
+		end()
+		if active := f.activeFor(60); active < 4 || active > 5 {
+			t.Errorf("the copy lasts %d s after the file was closed", active)
+		}
+	}
+}
+
 // TestOwnReads wants an announced read to be no copy, and to hide none.
 func TestOwnReads(t *testing.T) {
 	f := watched(t)
@@ -133,11 +153,12 @@ func TestOwnFiles(t *testing.T) {
 	f.store = filepath.Join(link, "snap", "keelson.db")
 	f.log = filepath.Join(link, "wal")
 	write(t, f.store+"-wal")
-	write(t, f.store+"-history-wal")
+	block := filepath.Join(f.options().HistoryDir, "1.zst")
+	write(t, block)
 	write(t, filepath.Join(f.log, "0.tmp"))
 	ownOpen(t, f.store)
 	var err error
-	f.watch, err = copywatch.New(copywatch.Options{Store: f.store, LogDir: f.log, Now: func() time.Time { return time.Unix(0, f.now.Load()) }})
+	f.watch, err = copywatch.New(f.options())
 	check(t, err)
 	defer func() { check(t, f.watch.Close()) }()
 	for name, do := range map[string]func(){
@@ -145,10 +166,7 @@ func TestOwnFiles(t *testing.T) {
 			_, err := os.ReadFile(f.store + "-wal")
 			check(t, err)
 		},
-		"checkpoint of the history": func() {
-			_, err := os.ReadFile(f.store + "-history-wal")
-			check(t, err)
-		},
+		"a read of the history": func() { check(t, ownOpen(t, block).Close()) },
 		"connections": func() {
 			var conns []*os.File
 			for range 20 {

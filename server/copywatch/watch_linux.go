@@ -34,13 +34,14 @@ const ownFiles = "/proc/self/fd/"
 
 // Watch watches the files of a member that runs.
 type Watch struct {
-	now    func() time.Time
-	events *os.File
-	raw    syscall.RawConn  // of events
-	dirs   map[int32]string // by the kernel's numbers for them; all paths are without links
-	log    string           // one of dirs
-	store  string           // the database; the names of the store's other files begin with it
-	done   chan struct{}
+	now     func() time.Time
+	events  *os.File
+	raw     syscall.RawConn  // of events
+	dirs    map[int32]string // by the kernel's numbers for them; all paths are without links
+	log     string           // one of dirs
+	store   string           // the database; the names of the store's other files begin with it
+	history string           // Options.HistoryDir
+	done    chan struct{}
 
 	mu          sync.Mutex
 	buf         []byte
@@ -63,6 +64,8 @@ func New(o Options) (*Watch, error) {
 	snap, snapErr := w.add(fd, filepath.Dir(o.Store))
 	log, logErr := w.add(fd, o.LogDir)
 	w.log, w.store = log, filepath.Join(snap, filepath.Base(o.Store))
+	w.history = filepath.Join(snap, filepath.Base(o.HistoryDir))
+	w.addHistory(fd)
 	w.raw, err = w.events.SyscallConn()
 	if err := errors.Join(snapErr, logErr, err, w.count(uintptr(fd))); err != nil {
 		return nil, errors.Join(fmt.Errorf("copywatch: %w", err), w.events.Close())
@@ -81,9 +84,17 @@ func (w *Watch) add(fd int, dir string) (string, error) {
 	if err := errors.Join(err, f.Close()); err != nil {
 		return "", err
 	}
-	number, err := unix.InotifyAddWatch(fd, dir, unix.IN_OPEN|unix.IN_CLOSE|unix.IN_MOVE|unix.IN_DELETE)
+	number, err := unix.InotifyAddWatch(fd, dir, unix.IN_OPEN|unix.IN_CLOSE|unix.IN_MOVE|unix.IN_DELETE|unix.IN_CREATE)
 	w.dirs[int32(number)] = dir
 	return dir, err
+}
+
+// addHistory watches the directory of the history, if there is one now. Holds mu, unless the watch is not in use yet.
+func (w *Watch) addHistory(fd int) {
+	if number, err := unix.InotifyAddWatch(fd, w.history, unix.IN_OPEN|unix.IN_CLOSE|unix.IN_ONLYDIR); err == nil {
+		maps.DeleteFunc(w.dirs, func(_ int32, dir string) bool { return dir == w.history })
+		w.dirs[int32(number)] = w.history
+	}
 }
 
 // Active says whether another process may be copying the files.
@@ -212,8 +223,13 @@ func (w *Watch) read(fd uintptr) bool {
 		end := unix.SizeofInotifyEvent + int(binary.NativeEndian.Uint32(rest[12:]))
 		name := string(bytes.TrimRight(rest[unix.SizeofInotifyEvent:end], "\x00"))
 		rest = rest[end:]
-		if mask&unix.IN_ISDIR == 0 && name != "" { // this process lists and syncs its folders
-			w.handle(mask, filepath.Join(dir, name))
+		switch path := filepath.Join(dir, name); {
+		case mask&unix.IN_CREATE != 0:
+			if path == w.history {
+				w.addHistory(int(fd))
+			}
+		case mask&unix.IN_ISDIR == 0 && name != "" && dir != "": // this process lists and syncs its folders
+			w.handle(mask, path)
 		}
 	}
 	return true
@@ -231,6 +247,8 @@ func (w *Watch) handle(mask uint32, path string) {
 		if !announced && w.showsCopy(path) {
 			w.sign()
 		}
+	case filepath.Dir(path) == w.history:
+		delete(w.open, path) // a command reads thousands of blocks, and each would cost a count of this process's files
 	default:
 		// The name has another file now, or this process has closed it: maybe several times, with one event for all.
 		delete(w.open, path)
@@ -249,7 +267,7 @@ func (w *Watch) handle(mask uint32, path string) {
 // showsCopy says whether a read of a file is a sign of a copy. Every copy needs the files of the store and of the log.
 // This process reads others without announcing it, such as its records, and snapshots that it has made or received.
 func (w *Watch) showsCopy(path string) bool {
-	if strings.HasSuffix(path, "-wal") { // each checkpoint of the store or its history reads that file
+	if strings.HasSuffix(path, "-wal") { // each checkpoint reads that file
 		return false
 	}
 	return strings.HasPrefix(path, w.store) || filepath.Dir(path) == w.log || strings.HasSuffix(path, ".snap")

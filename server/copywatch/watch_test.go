@@ -29,7 +29,7 @@ func watched(t *testing.T) *files {
 	for _, name := range []string{f.store, filepath.Join(f.dir, "snap", "1.snap"), filepath.Join(f.log, "1.wal"), filepath.Join(f.log, "0.tmp")} {
 		write(t, name)
 	}
-	w, err := copywatch.New(copywatch.Options{Store: f.store, LogDir: f.log, Now: func() time.Time { return time.Unix(0, f.now.Load()) }})
+	w, err := copywatch.New(f.options())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,6 +40,11 @@ func watched(t *testing.T) *files {
 		}
 	})
 	return f
+}
+
+func (f *files) options() copywatch.Options {
+	now := func() time.Time { return time.Unix(0, f.now.Load()) }
+	return copywatch.Options{Store: f.store, HistoryDir: f.store + "-history-blocks", LogDir: f.log, Now: now}
 }
 
 func write(t *testing.T, path string) {

@@ -19,8 +19,8 @@
 //   - A block is checked against the catalogue before it is used. A missing or corrupt block moves Oldest of its
 //     resource past that block (loss.go).
 //   - Namespaces, CRDs and PersistentVolumes never lose a version early, unless the other resources do so too.
-//   - The catalogue has the id of its store, so that the history of another store is never mistaken for it. A store that
-//     is replaced by a snapshot from another member gets that member's id, which the catalogue then takes over.
+//   - The catalogue has the id of its store, so that the history of another store is never mistaken for it. A store
+//     that is replaced by a snapshot from another member gets that member's id, which the catalogue then takes over.
 //
 // The versions are deleted:
 //   - from the oldest on, during each compaction, as far as Retention says (prune.go). If the history is full, the

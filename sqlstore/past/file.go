@@ -127,13 +127,25 @@ func (f *filer) sync() error {
 		return nil
 	}
 	defer clear(f.unsynced)
-	dir := Dir(f.opts.Path)
 	for name := range f.unsynced {
-		if err := fsutil.Sync(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := inFile(f.opts.Path, name, (*os.File).Sync); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
+	dir := Dir(f.opts.Path)
 	return errors.Join(fsutil.Sync(dir), fsutil.Sync(filepath.Dir(dir)))
+}
+
+// inFile runs fn with a file of a history. The file is always opened for writing, too, because the member takes a
+// reader of its files for a program that copies them (package copywatch).
+func inFile(path, name string, fn func(*os.File) error) error {
+	return inDir(path, func(dir *os.Root) error {
+		file, err := dir.OpenFile(name, os.O_RDWR, 0)
+		if err != nil {
+			return err
+		}
+		return errors.Join(fn(file), file.Close())
+	})
 }
 
 // readBlock returns the compressed block at a location. Errors: errDamaged if the file is missing, too short or has
@@ -143,13 +155,9 @@ func readBlock(path, name string, at location) ([]byte, error) {
 		return nil, errDamaged
 	}
 	data := make([]byte, at.length)
-	err := inDir(path, func(dir *os.Root) error {
-		file, err := dir.Open(name)
-		if err != nil {
-			return err
-		}
-		_, err = file.ReadAt(data, at.position)
-		return errors.Join(err, file.Close())
+	err := inFile(path, name, func(file *os.File) error {
+		_, err := file.ReadAt(data, at.position)
+		return err
 	})
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, io.EOF):

@@ -62,6 +62,19 @@ func TestSmallResourcesShareAFile(t *testing.T) {
 	}
 }
 
+func TestNoFileVanishesDuringACopy(t *testing.T) {
+	f := newFixture(t, "1h,1GiB")
+	revision := f.compactMany(0, map[string]int{"pods": 1})
+	f.clock.Advance(time.Hour)
+	for _, want := range []int{1, 0} {
+		f.Store.opts.BeingCopied = func() bool { return want == 1 }
+		revision = f.compactMany(revision, nil)
+		if names := f.names(); len(names) != want || f.count("pods") != 0 {
+			t.Errorf("the files are %q, want %d", names, want)
+		}
+	}
+}
+
 // corruptions spoil a file. other is an intact file of the same resource and size.
 var corruptions = map[string]func(path, other string) error{
 	"missing": func(path, _ string) error { return os.Remove(path) },
@@ -86,7 +99,8 @@ func TestCorruptFile(t *testing.T) {
 			f := newFixture(t, DefaultRetention)
 			var paths []string
 			var revisions []int64
-			for revision := int64(200); len(paths) < 3; { // all revisions take two bytes, so the blocks are equally long
+			// All these revisions take two bytes, so the blocks are equally long.
+			for revision := int64(200); len(paths) < 3; {
 				revision = f.compactMany(revision, map[string]int{"configmaps": 1, "pods": 30})
 				revisions = append(revisions, revision)
 				paths = append(paths, filepath.Join(Dir(f.opts.Path), fileName(revision, "pods", false)))

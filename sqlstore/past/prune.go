@@ -40,6 +40,9 @@ func (s *Store) prune(ctx context.Context, choose func(*sql.Tx, *ledger) error) 
 	if corruption != nil {
 		s.reportCorruption(corruption)
 	}
+	if s.opts.BeingCopied != nil && s.opts.BeingCopied() {
+		return l.lost
+	}
 	used := l.used()
 	for name := range sizes {
 		if used[name] == 0 {

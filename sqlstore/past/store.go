@@ -30,7 +30,7 @@ const (
 	replaced = "replaced" // a snapshot from another member
 )
 
-// Options of a Store. All fields but CompleteSince, Crowded, CrowdedSince and OnError are required.
+// Options of a Store. The fields up to Failures are required.
 type Options struct {
 	// Path of the catalogue, with Dir beside it. Both are deleted if Retention keeps nothing.
 	Path      string
@@ -43,6 +43,8 @@ type Options struct {
 	CompleteSince prometheus.Gauge
 	Crowded       *prometheus.GaugeVec
 	CrowdedSince  *prometheus.GaugeVec
+	// BeingCopied is as in sqldb.Options. A copy fails if a file vanishes, so expired files then stay for a later run.
+	BeingCopied func() bool
 	// OnError is as in sqlstore.Options.
 	OnError func(error)
 }

@@ -29,8 +29,8 @@
 // They share the wide command, the compaction before it, and whether the member has secrets=0. All follow
 // from a seed's number.
 //
-// In the seeds above 100000, one to three noisy resources overflow a small history before the undo (noise_test.go). Each
-// round has other such resources. A command must then pass the five rules, or else write nothing and name what it
+// In the seeds above 100000, one to three noisy resources overflow a small history before the undo (noise_test.go).
+// Each round has other such resources. A command must then pass the five rules, or else write nothing and name what it
 // lacks. In that case, it must pass them with --exclude or with the backups.
 //
 //	go test ./undo -timeout 0 -seeds 200    in the directory test/e2e
