@@ -251,14 +251,16 @@ func (f *fixture) pods() int {
 // copyHistory copies the files of a history.
 func copyHistory(t *testing.T, from, to string) {
 	t.Helper()
+	if from == to {
+		return
+	}
 	for _, ending := range []string{"", "-wal", "-shm"} {
 		if _, err := os.Stat(HistoryPath(from) + ending); err == nil {
 			copyFile(t, HistoryPath(from)+ending, HistoryPath(to)+ending)
 		}
 	}
 	blocks := past.Dir(HistoryPath(to))
-	err := errors.Join(os.RemoveAll(blocks), os.CopyFS(blocks, os.DirFS(past.Dir(HistoryPath(from)))))
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := errors.Join(os.RemoveAll(blocks), os.CopyFS(blocks, os.DirFS(past.Dir(HistoryPath(from))))); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -111,7 +111,9 @@ func (s *Store) skipOversized(ctx context.Context, run *past.Run, rev int64, a *
 			continue
 		}
 		run.SkipOversized(ctx, resource, func(add func(*past.Version) error) error {
-			try := func(w write, r sqldb.Row) error { return errors.Join(add(&past.Version{Row: r, End: w.end}), p.rest(ctx)) }
+			try := func(w write, r sqldb.Row) error {
+				return errors.Join(add(&past.Version{Row: r, End: w.end}), p.rest(ctx))
+			}
 			for writes := range s.obsoleteWrites(run, rev) {
 				writes = slices.DeleteFunc(writes, func(w write) bool { return w.resource != resource })
 				if err := s.readWrites(ctx, writes, nil, a, try); err != nil {

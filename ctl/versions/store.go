@@ -33,6 +33,14 @@ func OpenStore(ctx context.Context, db sqldb.Options, close func() error) (*Stor
 
 // Read implements Source.
 func (s *Store) Read(ctx context.Context, q Query, fn func(Version) error) (Period, error) {
+	p, err := s.read(ctx, q, fn)
+	if errors.Is(err, past.ErrDeleted) { // a file was corrupt, and the next read knows where the history begins
+		return p, ErrDeleted
+	}
+	return p, err
+}
+
+func (s *Store) read(ctx context.Context, q Query, fn func(Version) error) (Period, error) {
 	ranges := q.ranges()
 	p, err := s.period(ctx, &q, ranges)
 	if err == nil {

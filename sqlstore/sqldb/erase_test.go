@@ -265,20 +265,13 @@ func TestEndSweep(t *testing.T) {
 	o.Clock = clockwork.NewFakeClock()
 	s := newSecrets(7)
 	db := open(t, o)
+	awaitSweep(t, db)
 	s.write(t, db, 3000)
-	gone := s.choose(95)
-	must(t, db.do(t.Context(), func() error {
+	must(t, db.Delete(t.Context(), s.choose(95)))
+	for range 10 { // each would get a slice
 		db.Erase()
-		return db.transact(func() error {
-			db.sweepFree()
-			for _, seq := range gone {
-				if err := db.deleteRun(seq, seq); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	}))
+		must(t, db.do(t.Context(), func() error { return nil }))
+	}
 	_, err := db.Persist(t.Context())
 	if must(t, err); s.left(t, o.Path) == 0 {
 		t.Fatal("the sweep has not paused")
