@@ -266,8 +266,10 @@ func TestEndSweep(t *testing.T) {
 	s := newSecrets(7)
 	db := open(t, o)
 	awaitSweep(t, db)
-	s.write(t, db, 3000)
-	must(t, db.Delete(t.Context(), s.choose(95)))
+	value := bytes.Repeat([]byte("<0000001>"), 200_000)
+	must(t, db.Write(&Batch{AppliedIndex: 1, Rows: []Row{{Seq: 1, Key: []byte("k"), Value: value}}}))
+	s.gone[1] = true
+	must(t, db.Delete(t.Context(), []int64{1}))
 	for range 10 { // each would get a slice
 		db.Erase()
 		must(t, db.do(t.Context(), func() error { return nil }))
