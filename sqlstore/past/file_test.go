@@ -75,6 +75,21 @@ func TestNoFileVanishesDuringACopy(t *testing.T) {
 	}
 }
 
+// TestGiveWayBeforeTheRows deletes the history when blocks are in a file, and not yet in the catalogue.
+func TestGiveWayBeforeTheRows(t *testing.T) {
+	f := newFixture(t, DefaultRetention)
+	f.compact("pods", 0, 10)
+	run := f.Begin(100)
+	run.Add(t.Context(), "pods", &Version{Key: []byte("/registry/pods/a/b"), Revision: 50, End: 51})
+	run.complete(t.Context())
+	run.file(t.Context())
+	f.GiveWay(t.Context())
+	run.Flush(t.Context())
+	if blocks := f.texts("SELECT id FROM block"); len(blocks) > 0 {
+		t.Errorf("the catalogue names the blocks %q, which have no file", blocks)
+	}
+}
+
 // corruptions spoil a file. other is an intact file of the same resource and size.
 var corruptions = map[string]func(path, other string) error{
 	"missing": func(path, _ string) error { return os.Remove(path) },

@@ -13,7 +13,7 @@ import (
 )
 
 // asVersion2 gives the history the format of the releases up to 0.6.0, and opens it again.
-func (f *fixture) asVersion2(compacted int64) {
+func (f *fixture) asVersion2(c Compactions) {
 	f.t.Helper()
 	for _, text := range f.texts("SELECT id FROM block") {
 		var id int64
@@ -30,7 +30,7 @@ func (f *fixture) asVersion2(compacted int64) {
 	f.exec("DROP TABLE block; DROP INDEX moment_revision; ALTER TABLE inline_block RENAME TO block; PRAGMA user_version = 2")
 	f.close()
 	f.must(os.RemoveAll(Dir(f.opts.Path)))
-	f.open(Compactions{compacted, compacted})
+	f.open(c)
 }
 
 // TestUpgrade reads, compacts and restarts between the steps. No step may need space for much more than its blocks.
@@ -40,7 +40,7 @@ func TestUpgrade(t *testing.T) {
 	for range 3 {
 		revision = f.compactMany(revision, map[string]int{"configmaps": 2, "pods": 700, "secrets": 2})
 	}
-	f.asVersion2(revision)
+	f.asVersion2(Compactions{revision, revision})
 	before := size(t, f.opts.Path)
 	steps, added := 0, 0
 	for more := true; more; steps++ {
@@ -67,7 +67,7 @@ func TestUpgrade(t *testing.T) {
 func TestInterruptedUpgrade(t *testing.T) {
 	f := newFixture(t, "24h,1GiB")
 	f.compact("pods", 0, 1000)
-	f.asVersion2(1000)
+	f.asVersion2(Compactions{1000, 1000})
 	f.Upgrade(t.Context())
 	f.exec("CREATE TEMP TRIGGER fault BEFORE INSERT ON block BEGIN SELECT raise(FAIL, 'fault'); END")
 	if f.Upgrade(t.Context()) {
@@ -102,7 +102,7 @@ func TestUpgradeLeavesNoSecret(t *testing.T) {
 		f.clock.Advance(time.Minute)
 	}
 	f.opts.Retention.Resources[secrets] = 0
-	f.asVersion2(revision)
+	f.asVersion2(Compactions{revision, revision})
 	left := func() (n int) {
 		all := f.allBytes()
 		for r := range revision {
@@ -117,11 +117,40 @@ func TestUpgradeLeavesNoSecret(t *testing.T) {
 	}
 }
 
+// The first releases did not overwrite what they deleted, and the table's first page is never freed.
+func TestUpgradeOverwritesTheFirstPage(t *testing.T) {
+	f := newFixture(t, "24h,1GiB")
+	revision := f.compactMany(0, map[string]int{"pods": 1})
+	f.asVersion2(Compactions{revision, revision})
+	f.exec(`PRAGMA secure_delete = OFF; INSERT INTO inline_block VALUES (9, 1, '', '', '', 0, 0, '', 'an expired Secret');
+		DELETE FROM inline_block WHERE id = 9; PRAGMA secure_delete = ON`)
+	f.upgradeAll()
+	if bytes.Contains(f.allBytes(), []byte("an expired Secret")) {
+		t.Error("the Secret is left")
+	}
+}
+
+// An older release has synced the blocks of an unfinished run, and may have deleted their versions from the store.
+func TestUpgradeKeepsUnfinishedRun(t *testing.T) {
+	f := newFixture(t, "24h,1GiB")
+	f.compact("pods", 0, 100)
+	f.remove("pods", 100, 200)
+	f.asVersion2(Compactions{200, 100})
+	for range 3 {
+		f.Upgrade(t.Context())
+	}
+	f.close()
+	f.open(Compactions{200, 100})
+	if n := f.count("pods"); n != 200 {
+		t.Errorf("%d versions are left, want 200", n)
+	}
+}
+
 func TestCorruptInlineBlock(t *testing.T) {
 	f := newFixture(t, DefaultRetention)
 	f.compact("pods", 0, 100)
 	f.compact("configmaps", 100, 200)
-	f.asVersion2(200)
+	f.asVersion2(Compactions{200, 200})
 	f.exec("UPDATE inline_block SET data = zeroblob(100) WHERE resource = 'pods'")
 	if err := f.Versions(t.Context(), everything, nil, func(Version) error { return nil }); !errors.Is(err, ErrDeleted) {
 		t.Errorf("the first read ends with %v", err)

@@ -268,13 +268,14 @@ func TestEndSweep(t *testing.T) {
 	awaitSweep(t, db)
 	value := bytes.Repeat([]byte("<0000001>"), 200_000)
 	must(t, db.Write(&Batch{AppliedIndex: 1, Rows: []Row{{Seq: 1, Key: []byte("k"), Value: value}}}))
+	_, err := db.Persist(t.Context())
 	s.gone[1] = true
-	must(t, db.Delete(t.Context(), []int64{1}))
+	must(t, errors.Join(err, db.Delete(t.Context(), []int64{1})))
 	for range 10 { // each would get a slice
 		db.Erase()
 		must(t, db.do(t.Context(), func() error { return nil }))
 	}
-	_, err := db.Persist(t.Context())
+	_, err = db.Persist(t.Context())
 	if must(t, err); s.left(t, o.Path) == 0 {
 		t.Fatal("the sweep has not paused")
 	}
