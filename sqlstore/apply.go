@@ -200,7 +200,7 @@ func (s *Store) finishBatch() error {
 		s.opts.Authority.Applied(b.AppliedIndex)
 	}
 	if len(s.events) > 0 {
-		s.hub.Notify(s.events, s.rev, s.writing.committed())
+		s.hub.Notify(s.events, s.rev, s.cache.Committed())
 		s.events = nil
 	}
 	if len(s.leaseNews) > 0 {

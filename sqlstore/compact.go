@@ -10,6 +10,7 @@ import (
 	"math"
 	"math/bits"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -380,14 +381,14 @@ func (s *Store) findObsolete(cursor string, rev int64) (step []obsolete, next st
 	view := s.view.Load()
 	s.mu.Unlock()
 	visited, versions := 0, 0
-	view.Tree.Ascend(cursor, "", func(key string, e *mvcc.Entry) bool {
+	view.Tree.Scan(cursor, "", func(e *mvcc.Entry) bool {
 		if visited == s.opts.CompactionBatch || versions >= removedTogether {
-			next, more = key, true
+			next, more = strings.Clone(e.Key), true
 			return false
 		}
 		visited++
 		if n := e.Obsolete(rev); n > 0 {
-			step = append(step, obsolete{e, n})
+			step = append(step, obsolete{e.Clone(), n})
 			versions += n
 		}
 		return true
@@ -417,7 +418,7 @@ func (s *Store) removeObsolete(ctx context.Context, step []obsolete) error {
 		}
 		s.stats.replaced.Add(int64(-o.versions))
 		if left := e.Without(o.versions); left != nil {
-			s.tree.Set(left.Key, left.Liveness(), left)
+			s.tree.Set(left)
 		} else {
 			s.tree.Delete(e.Key)
 			s.stats.replaced.Add(1) // the key's last write had replaced others, but was not replaced

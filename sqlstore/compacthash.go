@@ -160,7 +160,7 @@ func (h *compactHash) add(d digest, revision int64) {
 // liveRows returns the rows of the keys that exist at a revision.
 func liveRows(w *mvcc.View, rev int64) rowSet {
 	rows := rowSet{}
-	w.Tree.Ascend("", "", func(_ string, e *mvcc.Entry) bool {
+	w.Tree.Scan("", "", func(e *mvcc.Entry) bool {
 		if m := e.Latest(rev); m != nil && !m.Tombstone() {
 			rows.add(m.Seq)
 		}
@@ -254,7 +254,7 @@ type unreadRows struct {
 func (s *Store) scanDigests(ctx context.Context, u unreadRows, p *pace, fn func(writtenRow)) error {
 	// The rows are read page by page, which is safe because only this goroutine deletes rows. A long read transaction
 	// would keep the -wal file from being emptied.
-	recent := scanned{from: u.after + 1, committed: s.writing.committed()}
+	recent := scanned{from: u.after + 1, committed: s.cache.Committed()}
 	var rows digester
 	err := s.db.now().ScanSums(ctx, u.from, p.rest, func(r *sqldb.RowSum) error {
 		wanted := r.Revision <= u.at && r.Seq < u.end.seq

@@ -113,7 +113,7 @@ func (s *Store) checkScan(c *scanned, end int64) error {
 		return nil
 	}
 	want := 0
-	s.view.Load().Tree.Ascend("", "", func(_ string, e *mvcc.Entry) bool {
+	s.view.Load().Tree.Scan("", "", func(e *mvcc.Entry) bool {
 		want += e.Since(end) - e.Since(c.from)
 		return true
 	})

@@ -109,7 +109,7 @@ func replay(ctx context.Context, s *Store, from int64) (any, error) {
 			return nil, err
 		}
 		for _, e := range page.Events {
-			events = append(events, fmt.Sprint(e.Key, e.Version.Meta, string(e.Version.Encoded())))
+			events = append(events, fmt.Sprint(e.Key, e.Version, string(e.Encoded)))
 		}
 		at = page.Next
 	}

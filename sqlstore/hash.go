@@ -86,7 +86,7 @@ const (
 
 // anyAt reports whether such a key exists.
 func anyAt(w *mvcc.View, rev int64, p presence) (found bool) {
-	w.Tree.Ascend("", "", func(_ string, e *mvcc.Entry) bool {
+	w.Tree.Scan("", "", func(e *mvcc.Entry) bool {
 		v := e.Latest(rev)
 		found = v != nil && (!v.Tombstone() || p == liveOrDeleted && v.Revision == rev)
 		return !found
@@ -152,7 +152,7 @@ func (h *kvHash) keeps(r sqldb.Row) bool {
 		at = h.view.CompactRevision
 	}
 	v := e.At(at)
-	return v != nil && v.Seq == r.Seq
+	return v.Exists() && v.Seq == r.Seq
 }
 
 // Hash returns a hash of the whole history and its revision. It can only be compared with hashes of the same node.

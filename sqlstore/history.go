@@ -25,13 +25,12 @@ type watchedStore struct{ s *Store }
 // View implements watch.Store.
 func (w watchedStore) View() *mvcc.View { return w.s.view.Load() }
 
+// Cached implements watch.Store.
+func (w watchedStore) Cached(m *mvcc.Meta) []byte { return w.s.cache.Get(m) }
+
 // Values implements watch.Store.
-func (w watchedStore) Values(ctx context.Context, writes []watch.Write) ([][]byte, error) {
-	pairs := make([]mvcc.Pair, len(writes))
-	for i, write := range writes {
-		pairs[i].Version = write.Version
-	}
-	values, err := w.s.loadQuietly(ctx, pairs)
+func (w watchedStore) Values(ctx context.Context, writes []mvcc.Pair) ([][]byte, error) {
+	values, err := w.s.loadQuietly(ctx, writes)
 	if !errors.Is(err, errRowGone) {
 		return values, err
 	}
@@ -58,7 +57,7 @@ func (w watchedStore) Page(ctx context.Context, from watch.Position, end, room i
 				return err
 			}
 		}
-		seen := scanned{from: from.Revision, committed: w.s.writing.committed()}
+		seen := scanned{from: from.Revision, committed: w.s.cache.Committed()}
 		err = db.Scan(ctx, row, func(r sqldb.Row) error {
 			err := page.add(r)
 			seen.add(&r, err == nil)
@@ -102,21 +101,22 @@ func (p *historyPage) add(r sqldb.Row) error {
 	p.rows++
 	p.bytes += len(r.Key) + len(r.Value)
 	if r.Revision >= p.from && p.wants(mvcc.StringOf(r.Key), r.Tombstone) {
-		e := watch.Event{Key: string(r.Key), Version: versionOf(r)}
+		e := eventOf(r)
 		p.Events = append(p.Events, e)
 		p.room -= e.Bytes()
 	}
 	return nil
 }
 
-// versionOf returns the version of a row, with its value.
-func versionOf(r sqldb.Row) *mvcc.Version {
-	v := &mvcc.Version{Meta: mvcc.Meta{
+// eventOf returns the event of a row, with its value.
+func eventOf(r sqldb.Row) watch.Event {
+	e := watch.Event{Key: string(r.Key), Version: mvcc.Meta{
 		Revision: r.Revision, Seq: r.Seq, Sub: int32(r.Sub),
 		Create: r.CreateRevision, Number: r.Version, Lease: r.Lease,
 	}}
-	if !v.Tombstone() {
-		v.SetEncoded(wire.AppendKeyValue(nil, keyValueOf(r)))
+	if e.Version.Exists() {
+		e.Encoded = wire.AppendKeyValue(nil, keyValueOf(r))
+		e.Version.Size = int32(len(e.Encoded))
 	}
-	return v
+	return e
 }

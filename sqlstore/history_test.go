@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
+	"keelson.io/keelson/sqlstore/mvcc"
 	"keelson.io/keelson/sqlstore/watch"
 	"keelson.io/keelson/sqlstore/wire"
 )
@@ -34,7 +35,7 @@ func (c *countedReads) Page(ctx context.Context, from watch.Position, end, room 
 	return c.watchedStore.Page(ctx, from, end, room, wants)
 }
 
-func (c *countedReads) Values(ctx context.Context, writes []watch.Write) ([][]byte, error) {
+func (c *countedReads) Values(ctx context.Context, writes []mvcc.Pair) ([][]byte, error) {
 	c.values++
 	return c.watchedStore.Values(ctx, writes)
 }

@@ -181,9 +181,7 @@ func (s *Store) applyLeaseRevoke(id int64) (*pb.LeaseRevokeResponse, error) {
 	t := s.begin()
 	t.reserve(len(keys))
 	for _, key := range keys {
-		if e, ok := s.tree.Get(key); ok && e.Live() != nil {
-			t.delete(e)
-		}
+		t.delete(key)
 	}
 	t.end()
 	s.opts.Metrics.Deletes.Add(float64(len(keys))) // as in etcd, where each key is an operation

@@ -99,8 +99,8 @@ func spendOn(w *mvcc.View, r *pb.TxnRequest, left int64) int64 {
 		case c.Target != pb.Compare_VALUE:
 			left -= w.Count(c.Key, c.RangeEnd, w.Revision)
 		default:
-			w.Each(c.Key, c.RangeEnd, w.Revision, func(p mvcc.Pair) bool {
-				left -= valueCost + int64(p.Version.Size)/bytesForCost
+			w.Each(c.Key, c.RangeEnd, w.Revision, func(_ string, v *mvcc.Meta) bool {
+				left -= valueCost + int64(v.Size)/bytesForCost
 				return left >= 0
 			})
 		}
@@ -135,24 +135,24 @@ const keyValueBytes = 64
 // answerBytes returns the memory that a response takes. Sorting by value reads all values.
 func answerBytes(pairs []mvcc.Pair, r *pb.RangeRequest) int64 {
 	bytes := keyValueBytes * int64(len(pairs))
-	for _, p := range pairs {
-		bytes += pairBytes(p, r)
+	for i := range pairs {
+		bytes += pairBytes(&pairs[i], r)
 	}
 	return bytes
 }
 
 // pairBytes returns the size of a key-value in a response.
-func pairBytes(p mvcc.Pair, r *pb.RangeRequest) int64 {
+func pairBytes(p *mvcc.Pair, r *pb.RangeRequest) int64 {
 	if r.KeysOnly && !sortsByValue(r) {
-		return int64(len(p.Entry.Key))
+		return int64(len(p.Key))
 	}
 	return int64(p.Version.Size)
 }
 
 // fitting returns how many of the first pairs take up to room bytes together, at least 1 if there are any.
 func fitting(pairs []mvcc.Pair, r *pb.RangeRequest, room int64) int64 {
-	for i, p := range pairs {
-		if room -= pairBytes(p, r); room < 0 {
+	for i := range pairs {
+		if room -= pairBytes(&pairs[i], r); room < 0 {
 			return int64(max(i, 1))
 		}
 	}

@@ -80,14 +80,14 @@ func (m *merger) write(r *sqldb.RowMeta) error {
 	}
 	var replaced int64
 	if n := len(m.entries); n == 0 || m.entries[n-1].Key != r.Key {
-		m.entries = append(m.entries, mvcc.NewEntry(r.Key, &mvcc.Version{Meta: meta}))
+		m.entries = append(m.entries, new(mvcc.NewEntry(r.Key, meta)))
 	} else {
 		e := m.entries[n-1]
 		if err := ascends(e.Last().Revision, r); err != nil {
 			return err
 		}
 		replaced = int64(e.Last().Size)
-		e.Load(meta)
+		e.Add(meta)
 	}
 	if !mark {
 		m.observe(registry.Change{Op: registry.OpLoad, Key: r.Key, OldSize: replaced, NewSize: int64(meta.Size), History: replaced + tombstoneBytes(r.Key, &meta)})

@@ -21,7 +21,7 @@ import (
 const (
 	DefaultCacheBytes        = 64 << 20
 	DefaultMinLeaseTTL       = 2
-	DefaultEventRingEvents   = 16_384
+	DefaultEventRingEvents   = 4096
 	DefaultStreamQueueBytes  = 8 << 20
 	DefaultStreamQueueItems  = 4096
 	DefaultWatchBacklogBytes = 256 << 20

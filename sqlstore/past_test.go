@@ -164,7 +164,7 @@ func TestHistoryRests(t *testing.T) {
 	clock := busyClock{&restlessClock{FakeClock: clockwork.NewFakeClock()}}
 	start, revision := clock.Now(), int64(0)
 	p := newPace(clock, func() int64 { revision += 100; return revision })
-	if err := f.store.keepHistory(t.Context(), run, []obsolete{{e, writes - 1}}, nil, p); err != nil {
+	if err := f.store.keepHistory(t.Context(), run, []obsolete{{&e, writes - 1}}, nil, p); err != nil {
 		t.Fatal(err)
 	}
 	if all := clock.Now().Sub(start); clock.waited < all/2 {

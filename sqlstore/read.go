@@ -77,7 +77,9 @@ func (s *Store) rangeOn(ctx context.Context, w *mvcc.View, r *pb.RangeRequest, a
 		return resp, nil
 	}
 	scan := scanLimit(r)
-	pairs := src.Collect(r.Key, r.RangeEnd, rev, scan)
+	collector := mvcc.NewCollector()
+	defer collector.Release() // the response refers to no pair
+	pairs := collector.Collect(src, r.Key, r.RangeEnd, rev, scan)
 	if scan == 0 || int64(len(pairs)) < scan {
 		resp.Count = int64(len(pairs))
 	} else {
@@ -166,7 +168,7 @@ func sortPairs(pairs []mvcc.Pair, r *pb.RangeRequest) {
 	if r.SortTarget == pb.RangeRequest_KEY && r.SortOrder != pb.RangeRequest_DESCEND {
 		return
 	}
-	compare := func(a, b mvcc.Pair) int { return cmp.Compare(a.Entry.Key, b.Entry.Key) }
+	compare := func(a, b mvcc.Pair) int { return cmp.Compare(a.Key, b.Key) }
 	switch r.SortTarget {
 	case pb.RangeRequest_VERSION:
 		compare = func(a, b mvcc.Pair) int { return cmp.Compare(a.Version.Number, b.Version.Number) }
@@ -220,7 +222,7 @@ func (s *Store) values(ctx context.Context, pairs []mvcc.Pair, r *pb.RangeReques
 	}
 	out := make([][]byte, len(pairs))
 	for i, p := range pairs {
-		kv := p.Version.Metadata(p.Entry.Key)
+		kv := p.Version.Metadata(p.Key)
 		if !sortsByValue(r) {
 			kv.Lease = 0
 		}
@@ -231,31 +233,28 @@ func (s *Store) values(ctx context.Context, pairs []mvcc.Pair, r *pb.RangeReques
 
 // loadAll returns the encoded KeyValues of pairs to a client, and tells the cache.
 func (s *Store) loadAll(ctx context.Context, pairs []mvcc.Pair) ([][]byte, error) {
-	for _, p := range pairs {
-		p.Version.Touch()
-	}
-	return s.loadQuietly(ctx, pairs)
+	return s.loadEncoded(ctx, pairs, mvcc.Wanted, s.warm)
 }
 
 // loadQuietly returns the encoded KeyValues of pairs. The cache does not learn of the use, and so prefers the values
 // that clients read.
 func (s *Store) loadQuietly(ctx context.Context, pairs []mvcc.Pair) ([][]byte, error) {
-	return s.loadEncoded(ctx, pairs, s.warm)
+	return s.loadEncoded(ctx, pairs, mvcc.Passing, s.warm)
 }
+
+// rowEncoder returns the encoded KeyValue of a write's row.
+type rowEncoder func(m *mvcc.Meta, r sqldb.Row, use mvcc.Use) []byte
 
 // loadEncoded returns the encoded KeyValues of pairs. It reads the ones that are not in memory from SQLite in a single
 // call, and has their rows encoded by encode.
-func (s *Store) loadEncoded(ctx context.Context, pairs []mvcc.Pair, encode func(*mvcc.Version, sqldb.Row) []byte) ([][]byte, error) {
+func (s *Store) loadEncoded(ctx context.Context, pairs []mvcc.Pair, use mvcc.Use, encode rowEncoder) ([][]byte, error) {
 	if len(pairs) == 0 {
 		return nil, nil
 	}
-	out := make([][]byte, len(pairs))
+	out := s.cache.GetAll(pairs, use)
 	var cold []int
-	for i, p := range pairs {
-		if out[i] = p.Version.Encoded(); out[i] == nil {
-			out[i] = s.writing.value(&p.Version.Meta)
-		}
-		if out[i] == nil {
+	for i, data := range out {
+		if data == nil {
 			cold = append(cold, i)
 		}
 	}
@@ -270,10 +269,10 @@ func (s *Store) loadEncoded(ctx context.Context, pairs []mvcc.Pair, encode func(
 		seqs[i] = pairs[c].Version.Seq
 	}
 	err := s.db.use(ctx, func(db *sqldb.DB) error {
-		committed := s.writing.committed()
+		committed := s.cache.Committed()
 		err := db.Read(ctx, seqs, func(i int, r sqldb.Row) error {
-			if v := pairs[cold[i]].Version; isOf(&v.Meta, r) {
-				out[cold[i]] = encode(v, r)
+			if v := &pairs[cold[i]].Version; isOf(v, r) {
+				out[cold[i]] = encode(v, r, use)
 			}
 			return nil
 		})
@@ -281,10 +280,8 @@ func (s *Store) loadEncoded(ctx context.Context, pairs []mvcc.Pair, encode func(
 		if err != nil || missing < 0 {
 			return err
 		}
-		if p := pairs[cold[missing]]; p.Entry != nil { // without keys, the caller asks again by loadWrite
-			err = s.checkGone(p.Entry.Key, &p.Version.Meta, committed)
-		}
-		return cmp.Or(err, errRowGone)
+		p := &pairs[cold[missing]]
+		return cmp.Or(s.checkGone(p.Key, &p.Version, committed), errRowGone)
 	})
 	if err != nil {
 		return nil, err
@@ -306,18 +303,18 @@ func keyValueOf(r sqldb.Row) wire.KeyValue {
 }
 
 // warm encodes a row read from SQLite and adds its bytes to the cache.
-func (s *Store) warm(v *mvcc.Version, r sqldb.Row) []byte {
+func (s *Store) warm(v *mvcc.Meta, r sqldb.Row, use mvcc.Use) []byte {
 	data := wire.AppendKeyValue(nil, keyValueOf(r))
-	s.cache.Fill(v, data)
+	s.cache.Fill(v, data, use)
 	return data
 }
 
 // load returns the encoded KeyValue of a version. ErrCompacted: its row was deleted.
-func (s *Store) load(ctx context.Context, key string, v *mvcc.Version) ([]byte, error) {
-	if data := v.Encoded(); data != nil {
+func (s *Store) load(ctx context.Context, key string, v mvcc.Meta) ([]byte, error) {
+	if data := s.cache.Get(&v); data != nil {
 		return data, nil
 	}
-	out, err := s.loadAll(ctx, []mvcc.Pair{{Entry: mvcc.NewEntry(key, v), Version: v}})
+	out, err := s.loadAll(ctx, []mvcc.Pair{{Key: key, Version: v}})
 	if err != nil {
 		return nil, err
 	}
@@ -326,7 +323,7 @@ func (s *Store) load(ctx context.Context, key string, v *mvcc.Version) ([]byte, 
 
 // loadWrite is load for versions that are kept beyond a view. If the database was replaced in the meantime, the row of
 // the same write has another number.
-func (s *Store) loadWrite(ctx context.Context, key string, v *mvcc.Version) ([]byte, error) {
+func (s *Store) loadWrite(ctx context.Context, key string, v mvcc.Meta) ([]byte, error) {
 	for {
 		data, err := s.load(ctx, key, v)
 		if !errors.Is(err, errRowGone) {
@@ -340,6 +337,6 @@ func (s *Store) loadWrite(ctx context.Context, key string, v *mvcc.Version) ([]b
 		if now == nil || now.Seq == v.Seq {
 			return nil, err
 		}
-		v = now
+		v = *now
 	}
 }

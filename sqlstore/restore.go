@@ -13,7 +13,6 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/registry"
-	"keelson.io/keelson/sqlstore/index"
 	"keelson.io/keelson/sqlstore/mvcc"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
@@ -35,7 +34,7 @@ import (
 
 // loaded is the in-memory state rebuilt from a database, at the start and after Restore has replaced the database.
 type loaded struct {
-	tree       *index.Tree[*mvcc.Entry]
+	tree       mvcc.Tree
 	rev        int64
 	compactRev int64
 	seq        int64
@@ -103,14 +102,12 @@ func (s *Store) loadDB(ctx context.Context, db *sqldb.DB) (*loaded, error) {
 
 // buildIndex builds the tree of the entries, and attaches keys to their leases.
 func (l *loaded) buildIndex(entries []*mvcc.Entry) {
-	b := &index.Builder[*mvcc.Entry]{}
+	l.tree = mvcc.BuildTree(entries)
 	for _, e := range entries {
-		b.Append(e.Key, e.Liveness(), e)
-		if v := e.Live(); v != nil {
+		if v := e.Last(); v.Exists() {
 			l.leases.attach(v.Lease, e.Key)
 		}
 	}
-	l.tree = b.Tree()
 }
 
 // install makes a loaded state the store's state and publishes it. The caller holds mu, unless the store is not in use
@@ -127,7 +124,7 @@ func (s *Store) install(l *loaded) error {
 	s.batch, s.events, s.leaseNews = &sqldb.Batch{}, nil, nil
 	s.auth.recoverGrants(l.state, l.rev)
 	s.stats.replaced.Store(l.replaced)
-	s.writing.reset(l.seq)
+	s.cache.Reset(l.seq)
 	return nil
 }
 
@@ -178,7 +175,7 @@ func (s *Store) replaceDatabase(ctx context.Context, file string) error {
 	s.db.gate.Lock()
 	defer s.db.gate.Unlock()
 	s.pins.clear(s.view.Load().Restores + 1)
-	s.cache.Clear() // the values of two stores would take too much memory
+	s.cache.Reset(0) // the values of two stores would take too much memory
 	if err := sqldb.Replace(s.opts.DB.Path, file); err != nil {
 		return err
 	}

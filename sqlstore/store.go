@@ -4,12 +4,10 @@
 package sqlstore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,7 +16,6 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/registry"
-	"keelson.io/keelson/sqlstore/index"
 	"keelson.io/keelson/sqlstore/mvcc"
 	"keelson.io/keelson/sqlstore/past"
 	"keelson.io/keelson/sqlstore/sqldb"
@@ -44,7 +41,6 @@ type Store struct {
 
 	view          atomic.Pointer[mvcc.View]
 	stats         counters
-	writing       writing
 	defragmenting atomic.Bool
 	leases        *leaseSet
 	cluster       clusterState
@@ -60,7 +56,7 @@ type Store struct {
 	// mu is held while the state changes: by apply, and by compaction for a slice at a time. It guards the fields
 	// below.
 	mu            sync.Mutex
-	tree          *index.Tree[*mvcc.Entry]
+	tree          mvcc.Tree
 	rev           int64
 	compactRev    int64
 	restores      int
@@ -93,13 +89,13 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 	s := &Store{
 		opts:      opts,
 		log:       opts.Logger,
-		cache:     mvcc.NewCache(opts.CacheBytes),
 		pins:      &pins{limit: pinnedViews},
 		leases:    newLeaseSet(),
 		compactor: newCompactor(),
 		scrubs:    scrubs{wake: make(chan struct{}, 1)},
 		shortage:  shortage{begun: make(chan struct{})},
 	}
+	s.cache = mvcc.NewCache(opts.CacheBytes, s.view.Load)
 	s.auth = &AuthTables{store: s}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	start := opts.DB.Clock.Now()
@@ -186,18 +182,16 @@ func tombstoneBytes(key string, m *mvcc.Meta) int64 {
 	return 0
 }
 
-func (s *Store) observe(e watch.Event, replaced *mvcc.Version) {
-	c := registry.Change{Op: registry.OpPut, Key: e.Key, NewSize: int64(e.Version.Size), History: tombstoneBytes(e.Key, &e.Version.Meta)}
+// observe reports a write with its value. replacedSize is the size of the version before, or 0.
+func (s *Store) observe(e *watch.Event, value []byte, replacedSize int32) {
+	c := registry.Change{Op: registry.OpPut, Key: e.Key, NewSize: int64(e.Version.Size), History: tombstoneBytes(e.Key, &e.Version)}
 	if e.Version.Tombstone() {
 		c.Op = registry.OpDelete
 	} else {
-		kv, _ := wire.ParseKeyValue(e.Version.Encoded()) // the store has just encoded it
-		c.Foreign = !registry.IsObject(kv.Value)
+		c.Foreign = !registry.IsObject(value)
 	}
-	if replaced != nil {
-		c.OldSize = int64(replaced.Size)
-		c.History += c.OldSize
-	}
+	c.OldSize = int64(replacedSize)
+	c.History += c.OldSize
 	s.report(c)
 }
 
@@ -262,66 +256,9 @@ func (s *Store) Defragment() {
 	}()
 }
 
-// writing tracks versions until SQLite has committed their rows. Until then their values must stay in memory;
-// afterwards the cache may evict them.
-type writing struct {
-	lastSeq atomic.Int64 // committed
-
-	mu      sync.Mutex
-	pending []mvcc.Write // in order of seq
-}
-
-func (w *writing) add(one mvcc.Write) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.pending = append(w.pending, one)
-}
-
-// value returns the encoded KeyValue of a write whose row SQLite has not committed, and nil otherwise.
-func (w *writing) value(m *mvcc.Meta) []byte {
-	if m.Seq <= w.committed() {
-		return nil
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	i, found := slices.BinarySearchFunc(w.pending, m.Seq, func(p mvcc.Write, seq int64) int {
-		return cmp.Compare(p.Version.Seq, seq)
-	})
-	if !found || w.pending[i].Version.Meta != *m { // the write may be older than a restore
-		return nil
-	}
-	return w.pending[i].Version.Encoded()
-}
-
-// reset drops all tracked versions: the database holds rows up to lastSeq.
-func (w *writing) reset(lastSeq int64) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.pending = nil
-	w.lastSeq.Store(lastSeq)
-}
-
-func (w *writing) committed() int64 { return w.lastSeq.Load() }
-
-// take returns the versions up to seq lastSeq, whose rows are committed.
-func (w *writing) take(lastSeq int64) []mvcc.Write {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	n := 0
-	for n < len(w.pending) && w.pending[n].Version.Seq <= lastSeq {
-		n++
-	}
-	done := w.pending[:n:n]
-	if w.pending = w.pending[n:]; len(w.pending) == 0 {
-		w.pending = nil
-	}
-	return done
-}
-
 // committed is called by the SQLite writer after each commit.
 func (s *Store) committed(lastSeq int64, took time.Duration) {
 	s.opts.Metrics.CommitDuration.Observe(took.Seconds())
-	s.writing.lastSeq.Store(lastSeq)
 	s.cache.SetStoreBytes(s.stats.bytes.Load())
-	s.cache.Add(s.writing.take(lastSeq))
+	s.cache.Commit(lastSeq)
 }

@@ -337,7 +337,7 @@ func TestReadsEarlierWritesBeforeCommit(t *testing.T) {
 		if got := f.read(3, "k", "l"); !slices.Equal(got, second) {
 			t.Errorf("%s the commit, revision 3 has %v", state, got)
 		}
-		if committed := f.store.writing.committed(); (committed > 0) != (state == "after") {
+		if committed := f.store.cache.Committed(); (committed > 0) != (state == "after") {
 			t.Fatalf("%s the commit, SQLite has row %d", state, committed)
 		}
 		if _, err := f.store.Persist(t.Context()); err != nil {

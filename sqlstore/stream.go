@@ -57,7 +57,7 @@ func (s *Store) RangeStream(ctx context.Context, r *pb.RangeRequest, chunkBytes 
 		last := !more || r.Limit > 0 && n == left
 		next := key
 		if more {
-			next = append([]byte(pairs[n-1].Entry.Key), 0)
+			next = append([]byte(pairs[n-1].Key), 0)
 		}
 		if !last {
 			pairs = pairs[:n]
@@ -123,12 +123,12 @@ func (c *chunkReader) read(ctx context.Context, pairs []mvcc.Pair, n int) ([][]b
 	if r.KeysOnly {
 		return s.values(ctx, pairs, r)
 	}
-	return s.loadEncoded(ctx, pairs, c.encode)
+	return s.loadEncoded(ctx, pairs, mvcc.Passing, c.encode)
 }
 
-func (c *chunkReader) encode(v *mvcc.Version, r sqldb.Row) []byte {
+func (c *chunkReader) encode(v *mvcc.Meta, r sqldb.Row, use mvcc.Use) []byte {
 	if c.store.cache.HasRoom(v) {
-		return c.store.warm(v, r)
+		return c.store.warm(v, r, use)
 	}
 	if c.rows == nil {
 		c.rows = rowBuffers.Get().(*[]byte)

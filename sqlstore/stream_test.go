@@ -96,9 +96,9 @@ func TestStreamEvictsNothing(t *testing.T) {
 		}
 	}
 	cached := func() (keys []string) {
-		f.store.view.Load().Each([]byte("k/"), []byte("k0"), f.store.Revision(), func(p mvcc.Pair) bool {
-			if p.Version.Encoded() != nil {
-				keys = append(keys, p.Entry.Key)
+		f.store.view.Load().Each([]byte("k/"), []byte("k0"), f.store.Revision(), func(key string, v *mvcc.Meta) bool {
+			if f.store.cache.Get(v) != nil {
+				keys = append(keys, strings.Clone(key))
 			}
 			return true
 		})

@@ -112,18 +112,18 @@ func holdsOne(w *mvcc.View, c *pb.Compare, load valueLoader) (bool, error) {
 // not collected.
 func numbersHold(w *mvcc.View, c *pb.Compare) bool {
 	found, holds := false, true
-	w.Each(c.Key, c.RangeEnd, w.Revision, func(p mvcc.Pair) bool {
-		found, holds = true, accepts(c.Result, compareNumber(c, p.Version))
+	w.Each(c.Key, c.RangeEnd, w.Revision, func(_ string, v *mvcc.Meta) bool {
+		found, holds = true, accepts(c.Result, compareNumber(c, v))
 		return holds
 	})
 	if !found {
-		return accepts(c.Result, compareNumber(c, &mvcc.Version{}))
+		return accepts(c.Result, compareNumber(c, &mvcc.Meta{}))
 	}
 	return holds
 }
 
 // compareNumber compares a version's field with the comparison's operand.
-func compareNumber(c *pb.Compare, v *mvcc.Version) int {
+func compareNumber(c *pb.Compare, v *mvcc.Meta) int {
 	switch c.Target {
 	case pb.Compare_CREATE:
 		return cmp.Compare(v.Create, c.GetCreateRevision())

@@ -80,7 +80,7 @@ func (u *Usage) add(e *mvcc.Entry) {
 	for i := range e.Len() {
 		u.HistoryBytes += int64(e.Meta(i).Size)
 	}
-	if v := e.Live(); v != nil {
+	if v := e.Last(); v.Exists() {
 		u.Objects++
 		u.Bytes += int64(v.Size)
 		u.HistoryBytes -= int64(v.Size)

@@ -12,7 +12,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"keelson.io/keelson/sqlstore/index"
 	"keelson.io/keelson/sqlstore/mvcc"
 	"keelson.io/keelson/sqlstore/sqldb"
 	"keelson.io/keelson/sqlstore/watch"
@@ -54,47 +53,44 @@ func (t *writeTxn) end() {
 	t.s.events = append(t.s.events, t.events)
 }
 
-func (t *writeTxn) nextVersion() *mvcc.Version {
+func (t *writeTxn) nextVersion() mvcc.Meta {
 	t.s.seq++
-	return &mvcc.Version{Meta: mvcc.Meta{Revision: t.begin + 1, Seq: t.s.seq, Sub: int32(len(t.events))}}
+	return mvcc.Meta{Revision: t.begin + 1, Seq: t.s.seq, Sub: int32(len(t.events))}
 }
 
 // put writes one key.
-func (t *writeTxn) put(key, value []byte, lease int64) {
+func (t *writeTxn) put(requestKey, value []byte, lease int64) {
 	s := t.s
-	old, exists := s.tree.Get(mvcc.StringOf(key))
-	var prev, before *mvcc.Version
-	if exists {
-		prev, before = old.Live(), old.At(t.begin)
-	}
+	key := string(requestKey) // the row, the event and the lease must not keep the log entry in memory
+	e, known := s.tree.Get(key)
+	prev, before := *e.Last(), e.At(t.begin)
 	v := t.nextVersion()
 	v.Lease, v.Create, v.Number = lease, v.Revision, 1
-	if prev != nil {
+	if prev.Exists() {
 		v.Create, v.Number = prev.Create, prev.Number+1
 	}
-	kv := v.Metadata("")
-	kv.Key, kv.Value = key, value
+	kv := v.Metadata(key)
+	kv.Value = value
 	data := wire.AppendKeyValue(nil, kv)
-	v.SetEncoded(data)
+	v.Size = int32(len(data))
 
-	var e *mvcc.Entry
-	if exists {
-		e = old.With(v)
+	if known {
+		e.Add(v)
 		s.stats.replaced.Add(1)
 	} else {
-		e = mvcc.NewEntry(string(key), v)
+		e = mvcc.NewEntry(key, v)
 	}
-	s.tree.Set(e.Key, index.Live, e)
-	s.writing.add(mvcc.Write{Version: v, Replaced: prev})
+	s.tree.Set(&e)
+	s.cache.Add(&v, data, prev.Seq)
 	s.batch.Rows = append(s.batch.Rows, sqldb.Row{
-		Seq: v.Seq, Revision: v.Revision, Sub: int64(v.Sub), Key: mvcc.BytesOf(e.Key),
+		Seq: v.Seq, Revision: v.Revision, Sub: int64(v.Sub), Key: kv.Key,
 		CreateRevision: v.Create, Version: v.Number, Lease: lease, Value: valueOf(data, kv), Time: s.now,
 	})
-	if prev != nil && prev.Lease != lease {
-		s.leases.detach(prev.Lease, e.Key)
+	if prev.Exists() && prev.Lease != lease {
+		s.leases.detach(prev.Lease, key)
 	}
-	s.leases.attach(lease, e.Key)
-	t.note(watch.Event{Key: e.Key, Version: v, Prev: before}, prev)
+	s.leases.attach(lease, key)
+	t.note(watch.Event{Key: key, Version: v, Prev: before}, value, prev.Size)
 }
 
 // valueOf returns the value within the encoded KeyValue, so that the row does not keep its log entry in memory. Only a
@@ -104,27 +100,31 @@ func valueOf(data []byte, kv wire.KeyValue) []byte {
 	return data[end-len(kv.Value) : end : end]
 }
 
-// delete writes a tombstone for an existing key.
-func (t *writeTxn) delete(old *mvcc.Entry) {
+// delete writes a tombstone for a key, if the key exists. The row and the event keep the string.
+func (t *writeTxn) delete(key string) {
 	s := t.s
-	prev := old.Live()
+	e, _ := s.tree.Get(key)
+	prev, before := *e.Last(), e.At(t.begin)
+	if !prev.Exists() {
+		return
+	}
 	v := t.nextVersion()
-	e := old.With(v)
+	e.Add(v)
 	s.stats.replaced.Add(1)
-	s.tree.Set(e.Key, index.Dead, e)
-	s.writing.add(mvcc.Write{Version: v, Replaced: prev})
+	s.tree.Set(&e)
+	s.cache.Add(&v, nil, prev.Seq)
 	s.batch.Rows = append(s.batch.Rows, sqldb.Row{
-		Seq: v.Seq, Revision: v.Revision, Sub: int64(v.Sub), Key: mvcc.BytesOf(e.Key), Tombstone: true, Time: s.now,
+		Seq: v.Seq, Revision: v.Revision, Sub: int64(v.Sub), Key: mvcc.BytesOf(key), Tombstone: true, Time: s.now,
 	})
-	s.leases.detach(prev.Lease, e.Key)
-	t.note(watch.Event{Key: e.Key, Version: v, Prev: old.At(t.begin)}, prev)
+	s.leases.detach(prev.Lease, key)
+	t.note(watch.Event{Key: key, Version: v, Prev: before}, nil, prev.Size)
 }
 
-// note records a write that replaced a live version, or nil. Watchers see the key's version before the transaction,
-// which differs from replaced if the transaction has written the key already.
-func (t *writeTxn) note(e watch.Event, replaced *mvcc.Version) {
+// note records a write that replaced a version of some size, or none. Watchers see the key's version before the
+// transaction, which is not the replaced version if the transaction has written the key already.
+func (t *writeTxn) note(e watch.Event, value []byte, replacedSize int32) {
 	t.events = append(t.events, e)
-	t.s.observe(e, replaced)
+	t.s.observe(&e, value, replacedSize)
 }
 
 // halt ends all applying if a value that decides what the entry writes can't be read. Any result could make this member
@@ -141,12 +141,10 @@ func (t *writeTxn) unanswered(err error) {
 	}
 }
 
-// live returns the current version of a key at the transaction's revision.
-func (t *writeTxn) live(key []byte) *mvcc.Version {
-	if e, ok := t.s.tree.Get(mvcc.StringOf(key)); ok {
-		return e.Live()
-	}
-	return nil
+// last returns the newest write of a key, or the zero Meta.
+func (t *writeTxn) last(key []byte) mvcc.Meta {
+	e, _ := t.s.tree.Get(mvcc.StringOf(key))
+	return *e.Last()
 }
 
 // checkPut validates a put before anything is written.
@@ -154,7 +152,10 @@ func (t *writeTxn) checkPut(r *pb.PutRequest) error {
 	if r.Lease != 0 && !t.s.leases.has(r.Lease) {
 		return ErrLeaseNotFound
 	}
-	if (r.IgnoreValue || r.IgnoreLease) && (t.live(r.Key) == nil || t.cuts(r.Key)) {
+	if !r.IgnoreValue && !r.IgnoreLease {
+		return nil
+	}
+	if prev := t.last(r.Key); !prev.Exists() || t.cuts(r.Key) {
 		return ErrKeyNotFound
 	}
 	return nil
@@ -175,11 +176,11 @@ func (t *writeTxn) cuts(key []byte) bool { return t.cut != nil && bytes.Compare(
 func (t *writeTxn) execPut(r *pb.PutRequest) *wire.PutResponse {
 	resp := &wire.PutResponse{Header: wire.Header{Revision: t.begin + 1}}
 	value, lease := r.Value, r.Lease
-	var prev *mvcc.Version
+	var prev mvcc.Meta
 	if r.PrevKv || r.IgnoreLease || r.IgnoreValue { // most puts don't need it
-		prev = t.live(r.Key)
+		prev = t.last(r.Key)
 	}
-	if prev != nil && r.PrevKv && t.s.awaited {
+	if prev.Exists() && r.PrevKv && t.s.awaited {
 		data, err := t.s.load(t.s.ctx, mvcc.StringOf(r.Key), prev)
 		t.unanswered(err)
 		resp.PrevKV = data
@@ -220,7 +221,7 @@ func (t *writeTxn) execDelete(r *pb.DeleteRangeRequest) *wire.DeleteRangeRespons
 	}
 	t.reserve(len(pairs))
 	for _, p := range pairs {
-		t.delete(p.Entry)
+		t.delete(p.Key)
 	}
 	t.s.opts.Metrics.Deletes.Inc()
 	resp.Header.Revision = t.rev()

@@ -53,7 +53,7 @@ func (l *loops) find(now time.Time, index *mvcc.View, named, isObject func(key s
 		return nil
 	}
 	var found []loop
-	index.Entries([]byte{0}, []byte{0}, func(e *mvcc.Entry) bool {
+	index.Rewritten(func(e *mvcc.Entry) bool {
 		next := loop{key: e.Key, rate: l.rate(e)}
 		if next.rate <= loopRate {
 			return true

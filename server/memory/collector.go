@@ -81,8 +81,8 @@ func (p *pacer) set() {
 }
 
 // minGrowth keeps collections rare under a light load. Each delays the requests beside it by milliseconds, so one in a
-// second shows in their p99.
-const minGrowth = 20 << 20
+// second shows in their p99. A member of a cluster with 5000 nodes allocates about 6 MB a second.
+const minGrowth = 10 << 20
 
 // growthOf returns the garbage that any heap may have, if it has allocated some bytes in a time. That is minGrowth or
 // scanned, the size of its part with pointers, and more if it is busy. The limit most includes keys and buffers.

@@ -40,7 +40,7 @@ func TestGrowth(t *testing.T) {
 	for name, test := range map[string]struct{ perSecond, scanned, most, want int64 }{
 		"idle":         {0, 40 * mb, 100 * mb, 40 * mb},
 		"steady state": {4 * mb, 40 * mb, 100 * mb, 40 * mb},
-		"few keys":     {2 * mb, 5 * mb, 30 * mb, 20 * mb},
+		"few keys":     {2 * mb, 5 * mb, 30 * mb, 10 * mb},
 		"empty":        {0, 2 * mb, 4 * mb, 4 * mb},
 		"busier":       {10 * mb, 40 * mb, 100 * mb, 60 * mb},
 		"full speed":   {100 * mb, 40 * mb, 100 * mb, 100 * mb},

@@ -19,7 +19,7 @@ type Parts struct {
 func Divide(budget int64) Parts {
 	return Parts{
 		Values:  min(budget/8, 64<<20),
-		Bases:   min(budget/64, 8<<20),
+		Bases:   min(budget/64, 2<<20),
 		Reads:   min(budget/4, 1<<30),
 		Watches: min(budget/8, 256<<20),
 		Rows:    min(budget/16, 64<<20),

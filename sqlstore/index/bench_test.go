@@ -10,6 +10,9 @@ import (
 
 const benchItems = 300_000
 
+// benchData is as large as a packed write.
+var benchData = make([]byte, 14)
+
 func benchKeys() []string {
 	keys := make([]string, benchItems)
 	for i := range keys {
@@ -24,7 +27,7 @@ func BenchmarkBuild(b *testing.B) {
 	for b.Loop() {
 		var builder Builder[*int]
 		for _, key := range keys {
-			builder.Append(key, Live, nil)
+			builder.Append(key, Live, benchData, nil)
 		}
 		builder.Tree()
 	}
@@ -57,7 +60,7 @@ func BenchmarkReplace(b *testing.B) {
 			rng := rand.New(rand.NewPCG(1, 2))
 			b.ReportAllocs()
 			for n := 0; b.Loop(); n++ {
-				tree.Set(keys[rng.IntN(len(keys))], Live, n)
+				tree.Set(keys[rng.IntN(len(keys))], Live, benchData, n)
 				if every > 0 && n%every == 0 {
 					tree.Snapshot()
 				}
@@ -75,7 +78,7 @@ func BenchmarkInsertDelete(b *testing.B) {
 		key := keys[rng.IntN(len(keys))]
 		tree.Delete(key)
 		tree.Snapshot()
-		tree.Set(key, Live, n)
+		tree.Set(key, Live, benchData, n)
 		tree.Snapshot()
 	}
 }
@@ -86,6 +89,6 @@ func BenchmarkAscendPage(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		n := 0
-		tree.Ascend(keys[rng.IntN(len(keys))], "", func(string, int) bool { n++; return n < 500 })
+		tree.Ascend(keys[rng.IntN(len(keys))], "", func(_, _ []byte, _ int) bool { n++; return n < 500 })
 	}
 }

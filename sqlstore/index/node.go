@@ -9,79 +9,66 @@ import (
 )
 
 const (
-	// maxItems is the maximum number of items of a leaf, and of children of an inner node, between two calls. It is
-	// below 64, so that a leaf that is about to be split still fits into the bits of node.dead. Such a leaf has 48 keys
-	// and values. Arrays of this length fill the sizes that Go's allocator hands out, so no memory is wasted.
+	// maxItems is the maximum number of items of a leaf, and of children of an inner node, between two calls. A full
+	// leaf that is merged with an underfull one must fit into the bits of node.dead.
 	maxItems = 47
-	// minItems is the minimum for all nodes but the root. It is well below half of maxItems, so that a key that is
-	// repeatedly added and removed does not split and merge the same node each time.
+	// minItems is the number below which a node is merged with its sibling. It is well below half of maxItems, so that
+	// a key that is repeatedly added and removed does not split and merge the same node each time.
 	minItems = 12
-	// mergeItems is the size up to which an underfull node is merged with its sibling. Above it the two share their
-	// items evenly, and each then has at least minItems. Builder fills nodes up to this size.
-	mergeItems = 36
+	// builtItems is the size up to which Builder fills nodes.
+	builtItems = 36
+	// maxBytes is the size of a leaf's records above which each write splits the leaf, until it has a single item.
+	maxBytes = 8 << 10
 )
 
-// node is a leaf, which has vals, or an inner node, which has kids. keys has the same indexes. In an inner node keys[i]
-// is at most the lowest key below kids[i] and above every key below kids[i-1]. keys[0] is never read, since the first
-// child holds all keys below keys[1].
-type node[V any] struct {
-	generation     uint64 // the tree that may change this node; see Tree.generation
-	keysGeneration uint64 // the same for the array of keys, which copies share
-	live           int    // live items in this subtree
-	dead           uint64 // leaf: bit i is set when item i is dead
-	keys           []string
-	vals           []V
-	kids           []*node[V]
+// node is a leaf, which has records and refs, or an inner node, which has bounds and kids. bounds[i] is at most the
+// lowest key below kids[i] and above every key below kids[i-1]. A search never reads bounds[0], since the first child
+// holds all keys below bounds[1].
+type node[R any] struct {
+	generation       uint64 // the tree that may change this node; see Tree.generation
+	boundsGeneration uint64 // the same for the array of bounds, which copies share
+	live             int    // live items in this subtree
+	dead             uint64 // leaf: bit i is set when item i is dead
+	records          records
+	refs             []R
+	bounds           []string
+	kids             []*node[R]
 }
 
-func newLeaf[V any](generation uint64) *node[V] {
-	return &node[V]{
-		generation:     generation,
-		keysGeneration: generation,
-		keys:           make([]string, 0, maxItems+1),
-		vals:           make([]V, 0, maxItems+1),
-	}
-}
-
-func newInner[V any](generation uint64, kids ...*node[V]) *node[V] {
-	n := &node[V]{
-		generation:     generation,
-		keysGeneration: generation,
-		keys:           make([]string, 0, maxItems+1),
-		kids:           make([]*node[V], 0, maxItems+1),
-	}
+func newInner[R any](generation uint64, kids ...*node[R]) *node[R] {
+	n := &node[R]{generation: generation, boundsGeneration: generation, kids: slices.Clone(kids)}
 	for _, kid := range kids {
-		n.keys = append(n.keys, kid.keys[0])
-		n.kids = append(n.kids, kid)
-		n.live += kid.live
+		n.bounds = append(n.bounds, kid.lowerBound())
 	}
+	n.countLive()
 	return n
 }
 
-func (n *node[V]) isLeaf() bool { return n.kids == nil }
+func (n *node[R]) isLeaf() bool { return n.kids == nil }
 
-func (n *node[V]) items() int { return len(n.keys) }
+func (n *node[R]) items() int { return len(n.refs) + len(n.kids) }
 
-// search returns the index of the first key that is not below key, and whether that key equals key.
-func (n *node[V]) search(key string) (int, bool) {
-	lo, hi := 0, len(n.keys)
-	for lo < hi {
-		mid := int(uint(lo+hi) >> 1)
-		if n.keys[mid] < key {
-			lo = mid + 1
-		} else {
-			hi = mid
-		}
+// overfull says whether the node must be split.
+func (n *node[R]) overfull() bool {
+	return n.items() > maxItems || (len(n.records) > maxBytes && n.items() > 1)
+}
+
+// lowerBound returns the bound for a new node in its parent.
+func (n *node[R]) lowerBound() string {
+	if !n.isLeaf() {
+		return n.bounds[0]
 	}
-	return lo, lo < len(n.keys) && n.keys[lo] == key
+	var first record
+	n.records.cut(&first)
+	return string(first.suffix)
 }
 
 // childFor returns the index of the child whose subtree has, or would have, key.
-func (n *node[V]) childFor(key string) int {
-	lo, hi := 1, len(n.keys)
+func (n *node[R]) childFor(key string) int {
+	lo, hi := 1, len(n.bounds)
 	for lo < hi {
 		mid := int(uint(lo+hi) >> 1)
-		if n.keys[mid] <= key {
+		if n.bounds[mid] <= key {
 			lo = mid + 1
 		} else {
 			hi = mid
@@ -91,7 +78,7 @@ func (n *node[V]) childFor(key string) int {
 }
 
 // rank returns the number of live items below key.
-func (n *node[V]) rank(key string) int {
+func (n *node[R]) rank(key string) int {
 	rank := 0
 	for !n.isLeaf() {
 		i := n.childFor(key)
@@ -100,28 +87,25 @@ func (n *node[V]) rank(key string) int {
 		}
 		n = n.kids[i]
 	}
-	i, _ := n.search(key)
+	i := n.records.find(key).index
 	return rank + i - bits.OnesCount64(n.dead&lowBits(i))
 }
 
-// ascend is Tree.Ascend within a subtree. It returns false if fn did. Only the ends of the range are compared with
-// keys, because each comparison has to load a key from memory.
-func (n *node[V]) ascend(lo, hi string, dead bool, fn func(string, V) bool) bool {
-	if n.live == 0 && !dead {
+// walk is a call of Tree.Ascend or Tree.AscendLive.
+type walk[R any] struct {
+	dead bool // dead items are visited, too
+	fn   func(key, data []byte, ref R) bool
+	key  []byte // of the current item
+}
+
+// ascend visits a range within a subtree. It returns false if fn did. Only the ends of the range are compared with
+// keys.
+func (w *walk[R]) ascend(n *node[R], lo, hi string) bool {
+	if n.live == 0 && !w.dead {
 		return true
 	}
 	if n.isLeaf() {
-		i, _ := n.search(lo)
-		end := len(n.keys)
-		if hi != "" {
-			end, _ = n.search(hi)
-		}
-		for ; i < end; i++ {
-			if (dead || n.dead>>i&1 == 0) && !fn(n.keys[i], n.vals[i]) {
-				return false
-			}
-		}
-		return true
+		return w.ascendLeaf(n, lo, hi)
 	}
 	first, last := n.childFor(lo), len(n.kids)-1
 	if hi != "" {
@@ -135,7 +119,26 @@ func (n *node[V]) ascend(lo, hi string, dead bool, fn func(string, V) bool) bool
 		if i == last {
 			to = hi
 		}
-		if !n.kids[i].ascend(from, to, dead, fn) {
+		if !w.ascend(n.kids[i], from, to) {
+			return false
+		}
+	}
+	return true
+}
+
+func (w *walk[R]) ascendLeaf(n *node[R], lo, hi string) bool {
+	end := n.items()
+	if hi != "" {
+		end = n.records.find(hi).index
+	}
+	first := n.records.find(lo)
+	w.key = append(w.key[:0], lo[:first.before]...) // all that the first record needs of the key before
+	var r record
+	for i, rest := first.index, n.records[first.start:]; i < end; i++ {
+		rest = rest.cut(&r)
+		w.key = r.keyAfter(w.key)
+		wanted := w.dead || n.dead>>i&1 == 0
+		if wanted && !w.fn(w.key, r.data, n.refs[i]) {
 			return false
 		}
 	}
@@ -143,79 +146,78 @@ func (n *node[V]) ascend(lo, hi string, dead bool, fn func(string, V) bool) bool
 }
 
 // countLive computes live from the items or children.
-func (n *node[V]) countLive() {
-	if n.isLeaf() {
-		n.live = len(n.keys) - bits.OnesCount64(n.dead)
-		return
-	}
-	n.live = 0
+func (n *node[R]) countLive() {
+	n.live = len(n.refs) - bits.OnesCount64(n.dead)
 	for _, kid := range n.kids {
 		n.live += kid.live
 	}
 }
 
-// setLiveness marks item i of a leaf. The caller updates the counts.
-func (n *node[V]) setLiveness(i int, live Liveness) {
+// setItem adds or replaces an item of a leaf.
+func (n *node[R]) setItem(key string, live Liveness, data []byte, ref R) {
+	p := n.records.find(key)
+	n.records = n.records.with(&p, key, data)
+	if p.found {
+		n.refs[p.index] = ref
+	} else {
+		n.refs = slices.Insert(n.refs, p.index, ref)
+		low := lowBits(p.index)
+		n.dead = n.dead&low | (n.dead&^low)<<1
+	}
+	n.setLiveness(p.index, live)
+}
+
+// setLiveness marks item i of a leaf.
+func (n *node[R]) setLiveness(i int, live Liveness) {
 	if live == Live {
 		n.dead &^= 1 << i
 	} else {
 		n.dead |= 1 << i
 	}
-}
-
-// insertItem puts an item at index i of a leaf that owns its keys.
-func (n *node[V]) insertItem(i int, key string, live Liveness, v V) {
-	n.keys = slices.Insert(n.keys, i, key)
-	n.vals = slices.Insert(n.vals, i, v)
-	low := lowBits(i)
-	n.dead = n.dead&low | (n.dead&^low)<<1
-	n.setLiveness(i, live)
 	n.countLive()
 }
 
-// removeItem takes out the item at index i of a leaf that owns its keys.
-func (n *node[V]) removeItem(i int) {
-	n.keys = slices.Delete(n.keys, i, i+1)
-	n.vals = slices.Delete(n.vals, i, i+1)
-	low := lowBits(i)
+// removeItem takes an existing item out of a leaf.
+func (n *node[R]) removeItem(key string) {
+	p := n.records.find(key)
+	n.records = n.records.without(&p)
+	n.refs = slices.Delete(n.refs, p.index, p.index+1)
+	low := lowBits(p.index)
 	n.dead = n.dead&low | n.dead>>1&^low
 	n.countLive()
 }
 
-// moveTail moves the items or children of n from index i on to the end of dst, a node of the same kind. Both must own
-// their keys.
-func (n *node[V]) moveTail(i int, dst *node[V]) {
+// split moves the upper half of the items or children to a new node of the same generation, and returns that node.
+func (n *node[R]) split() *node[R] {
+	half := n.items() / 2
+	right := &node[R]{generation: n.generation, boundsGeneration: n.generation}
 	if n.isLeaf() {
-		dst.dead |= n.dead >> i << len(dst.keys)
-		n.dead &= lowBits(i)
-		dst.vals = append(dst.vals, n.vals[i:]...)
-		n.vals = slices.Delete(n.vals, i, len(n.vals))
+		n.records, right.records = n.records.split(half)
+		n.refs, right.refs = halves(n.refs, half)
+		n.dead, right.dead = n.dead&lowBits(half), n.dead>>half
 	} else {
-		dst.kids = append(dst.kids, n.kids[i:]...)
-		n.kids = slices.Delete(n.kids, i, len(n.kids))
+		n.bounds, right.bounds = halves(n.bounds, half)
+		n.kids, right.kids = halves(n.kids, half)
 	}
-	dst.keys = append(dst.keys, n.keys[i:]...)
-	n.keys = slices.Delete(n.keys, i, len(n.keys))
 	n.countLive()
-	dst.countLive()
+	right.countLive()
+	return right
 }
 
-// moveHead moves the first i items or children of n to the end of dst, a node of the same kind. Both must own their
-// keys.
-func (n *node[V]) moveHead(i int, dst *node[V]) {
+// halves returns copies of the first n elements and of the others. The copies have no unused room.
+func halves[T any](s []T, n int) (left, right []T) { return slices.Clone(s[:n]), slices.Clone(s[n:]) }
+
+// absorb appends the items or children of the next node, which stays unchanged. bound is that of next in their parent.
+func (n *node[R]) absorb(next *node[R], bound string) {
 	if n.isLeaf() {
-		dst.dead |= n.dead & lowBits(i) << len(dst.keys)
-		n.dead >>= i
-		dst.vals = append(dst.vals, n.vals[:i]...)
-		n.vals = slices.Delete(n.vals, 0, i)
+		n.dead |= next.dead << n.items()
+		n.records = slices.Concat(n.records, next.records)
+		n.refs = slices.Concat(n.refs, next.refs)
 	} else {
-		dst.kids = append(dst.kids, n.kids[:i]...)
-		n.kids = slices.Delete(n.kids, 0, i)
+		n.bounds = slices.Concat(n.bounds, []string{bound}, next.bounds[1:])
+		n.kids = slices.Concat(n.kids, next.kids)
 	}
-	dst.keys = append(dst.keys, n.keys[:i]...)
-	n.keys = slices.Delete(n.keys, 0, i)
 	n.countLive()
-	dst.countLive()
 }
 
 // lowBits returns a word whose lowest i bits are set.

@@ -13,71 +13,69 @@ const (
 	Live
 )
 
-// Tree is an ordered map from string keys to values of type V with counts of live items.
+// Tree is an ordered map from keys to items, with counts of live items. An item has a few bytes of data, which are
+// packed with its key, and a ref of type R, which points to whatever is too large to be copied by each write.
 //
 // One goroutine may write it. Its snapshots are read-only and may be read by any number of goroutines at the same time.
 // A snapshot must reach these goroutines through a synchronised variable, such as an atomic.Pointer. The tree itself
 // may be read only by its writer, or while no goroutine writes.
 //
 // Ranges are half open, lo <= key < hi. An empty hi means no upper end.
-type Tree[V any] struct {
-	root *node[V] // never nil; an empty leaf when the tree is empty
+type Tree[R any] struct {
+	root *node[R] // never nil; an empty leaf when the tree is empty
 	// generation marks the nodes that this tree owns and may change in place. Only one tree of a family of snapshots
 	// ever writes, so a counter is enough to recognize its nodes. Snapshots have generation 0 and own no nodes.
 	generation uint64
 }
 
 // New returns an empty tree.
-func New[V any]() *Tree[V] {
+func New[R any]() *Tree[R] {
 	const first = 1
-	return &Tree[V]{root: newLeaf[V](first), generation: first}
+	return &Tree[R]{root: &node[R]{generation: first}, generation: first}
 }
 
 // Live returns the number of live items.
-func (t *Tree[V]) Live() int { return t.root.live }
+func (t *Tree[R]) Live() int { return t.root.live }
 
 // Snapshot returns a read-only tree with the current items, in O(1). Writing to it panics. A snapshot of a snapshot is
 // the snapshot itself.
-func (t *Tree[V]) Snapshot() *Tree[V] {
+func (t *Tree[R]) Snapshot() *Tree[R] {
 	if t.generation == 0 {
 		return t
 	}
 	t.generation++
-	return &Tree[V]{root: t.root}
+	return &Tree[R]{root: t.root}
 }
 
-// Get returns the value of key. The key is not kept.
-func (t *Tree[V]) Get(key string) (V, bool) {
+// Get returns the item of a key. The caller must not change data.
+func (t *Tree[R]) Get(key string) (data []byte, ref R, found bool) {
 	n := t.root
 	for !n.isLeaf() {
 		n = n.kids[n.childFor(key)]
 	}
-	i, found := n.search(key)
-	if !found {
-		var none V
-		return none, false
+	p := n.records.find(key)
+	if !p.found {
+		return nil, ref, false
 	}
-	return n.vals[i], true
+	return p.data, n.refs[p.index], true
 }
 
-// Set puts v under key. The string of a new key is kept for as long as the item is in the tree or a snapshot. A
-// replaced item keeps its original string, so in this case key may share its bytes with short-lived memory.
-func (t *Tree[V]) Set(key string, live Liveness, v V) {
+// Set puts an item under a key. It copies key and data.
+func (t *Tree[R]) Set(key string, live Liveness, data []byte, ref R) {
 	t.mustBeWritable()
 	t.root = t.own(t.root)
-	t.set(t.root, key, live, v)
-	if t.root.items() > maxItems {
-		left := t.root
-		right := t.split(left)
-		t.root = newInner(t.generation, left, right)
+	t.set(t.root, key, live, data, ref)
+	if t.root.overfull() {
+		t.root = newInner(t.generation, t.root)
+		t.splitOverfull(t.root, 0)
 	}
 }
 
 // Delete removes key from the tree, if it is there. The key is not kept.
-func (t *Tree[V]) Delete(key string) {
+func (t *Tree[R]) Delete(key string) {
 	t.mustBeWritable()
 	// Search first, so that a missing key does not cost a copy of its path.
-	if _, found := t.Get(key); !found {
+	if _, _, found := t.Get(key); !found {
 		return
 	}
 	t.root = t.own(t.root)
@@ -88,7 +86,7 @@ func (t *Tree[V]) Delete(key string) {
 }
 
 // Count returns the number of live items with lo <= key < hi, in O(log n).
-func (t *Tree[V]) Count(lo, hi string) int {
+func (t *Tree[R]) Count(lo, hi string) int {
 	if hi != "" && hi <= lo {
 		return 0
 	}
@@ -102,18 +100,20 @@ func (t *Tree[V]) Count(lo, hi string) int {
 	return upper - t.root.rank(lo)
 }
 
-// Ascend calls fn for every item with lo <= key < hi, dead ones included, in ascending order, until
-// fn returns false. fn must not write the tree.
-func (t *Tree[V]) Ascend(lo, hi string, fn func(key string, v V) bool) {
-	t.root.ascend(lo, hi, true, fn)
+// Ascend calls fn for every item with lo <= key < hi, dead ones included, in ascending order, until fn returns false.
+// fn must change neither its arguments nor the tree. The bytes of key are valid only during the call.
+func (t *Tree[R]) Ascend(lo, hi string, fn func(key, data []byte, ref R) bool) {
+	w := walk[R]{dead: true, fn: fn}
+	w.ascend(t.root, lo, hi)
 }
 
 // AscendLive is Ascend without the dead items. It passes over them in no time, however many they are.
-func (t *Tree[V]) AscendLive(lo, hi string, fn func(key string, v V) bool) {
-	t.root.ascend(lo, hi, false, fn)
+func (t *Tree[R]) AscendLive(lo, hi string, fn func(key, data []byte, ref R) bool) {
+	w := walk[R]{fn: fn}
+	w.ascend(t.root, lo, hi)
 }
 
-func (t *Tree[V]) mustBeWritable() {
+func (t *Tree[R]) mustBeWritable() {
 	if t.generation == 0 {
 		// Readers of the snapshot would see a state that never existed.
 		panic("index: write to a snapshot")

@@ -4,9 +4,11 @@
 package index
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,6 +22,18 @@ type item struct {
 	key   string
 	live  Liveness
 	value int
+}
+
+// dataOf returns the data that goes with a value. Some is empty, and some needs two bytes for its length.
+func dataOf(value int) []byte {
+	if value%97 == 1 {
+		return bytes.Repeat([]byte{byte(value)}, 130)
+	}
+	return bytes.Repeat([]byte{byte(value)}, value%7)
+}
+
+func (it item) is(key, data []byte, value int) bool {
+	return it.key == string(key) && it.value == value && bytes.Equal(data, dataOf(value))
 }
 
 // model is a sorted slice, which is slow and simple.
@@ -68,9 +82,9 @@ func (m model) liveItems() int {
 func equal(t interface {
 	Helper()
 	Fatalf(string, ...any)
-}, tree *Tree[int], want model, lo, hi string) {
+}, tree *Tree[int], want model, longKeys bool, lo, hi string) {
 	t.Helper()
-	if err := tree.check(); err != nil {
+	if err := tree.check(longKeys); err != nil {
 		t.Fatalf("invariant: %v", err)
 	}
 	if tree.Live() != want.liveItems() {
@@ -82,8 +96,8 @@ func equal(t interface {
 			t.Fatalf("Count(%q, %q) = %d, want %d", r[0], r[1], got, in.liveItems())
 		}
 		i := 0
-		tree.Ascend(r[0], r[1], func(key string, v int) bool {
-			if i >= len(in) || in[i].key != key || in[i].value != v {
+		tree.Ascend(r[0], r[1], func(key, data []byte, v int) bool {
+			if i >= len(in) || !in[i].is(key, data, v) {
 				t.Fatalf("Ascend(%q, %q): item %d is %q %d, want %v", r[0], r[1], i, key, v, in)
 			}
 			i++
@@ -93,11 +107,11 @@ func equal(t interface {
 			t.Fatalf("Ascend(%q, %q): %d items, want %d", r[0], r[1], i, len(in))
 		}
 		live := 0
-		tree.AscendLive(r[0], r[1], func(key string, v int) bool {
+		tree.AscendLive(r[0], r[1], func(key, data []byte, v int) bool {
 			for live < len(in) && in[live].live != Live {
 				live++
 			}
-			if live >= len(in) || in[live].key != key || in[live].value != v {
+			if live >= len(in) || !in[live].is(key, data, v) {
 				t.Fatalf("AscendLive(%q, %q): item %d is %q %d, want %v", r[0], r[1], live, key, v, in)
 			}
 			live++
@@ -109,11 +123,26 @@ func equal(t interface {
 	}
 }
 
-// keys are drawn from a space small enough for collisions and large enough for several levels.
-func keyGen() *rapid.Generator[string] {
-	return rapid.Custom(func(t *rapid.T) string {
-		return fmt.Sprintf("/registry/pods/%04d", rapid.IntRange(0, 4000).Draw(t, "n"))
-	})
+// keyShape makes keys from numbers, which are few enough for collisions and many enough for several levels.
+type keyShape struct {
+	long bool
+	key  func(n int) string
+}
+
+var keyShapes = []keyShape{
+	{key: func(n int) string { return fmt.Sprintf("/registry/pods/%04d", n) }},
+	// Many keys are prefixes of others, and one is empty.
+	{key: func(n int) string {
+		return strings.NewReplacer("0", "\x00", "1", "\xff").Replace(strconv.FormatInt(int64(n+1), 2)[1:])
+	}},
+	// The lengths of shared parts and of suffixes need two bytes, and a few keys exceed a leaf.
+	{long: true, key: func(n int) string {
+		tail := n % 5 * 50
+		if n%41 == 0 {
+			tail = maxBytes
+		}
+		return fmt.Sprintf("%02d%s%02d%s", n/100, strings.Repeat("/", 130), n%100, strings.Repeat("x", tail))
+	}},
 }
 
 func TestTreeEqualsModel(t *testing.T) {
@@ -126,22 +155,24 @@ func TestTreeEqualsModel(t *testing.T) {
 			want      model
 			snapshots []frozen
 			tree      = New[int]()
-			key       = keyGen()
+			shape     = rapid.SampledFrom(keyShapes).Draw(t, "shape")
+			key       = rapid.Map(rapid.IntRange(0, 4000), shape.key)
 			liveness  = rapid.SampledFrom([]Liveness{Live, Live, Dead})
 			next      = 0
 		)
 		if n := rapid.SampledFrom([]int{0, 1, 40, 3000}).Draw(t, "built"); n > 0 {
-			var b Builder[int]
 			for i := range n {
-				it := item{fmt.Sprintf("/registry/pods/%04d", i+i/2), Liveness(i % 5 % 2), i}
-				b.Append(it.key, it.live, it.value)
-				want = append(want, it)
+				want.set(item{shape.key(i + i/2), Liveness(i % 5 % 2), i})
+			}
+			var b Builder[int]
+			for _, it := range want {
+				b.Append(it.key, it.live, dataOf(it.value), it.value)
 			}
 			tree = b.Tree()
 		}
 		set := func(k string, live Liveness) {
 			next++
-			tree.Set(k, live, next)
+			tree.Set(k, live, dataOf(next), next)
 			want.set(item{k, live, next})
 		}
 		remove := func(k string) {
@@ -154,7 +185,7 @@ func TestTreeEqualsModel(t *testing.T) {
 			"set a run": func(t *rapid.T) {
 				first, n := rapid.IntRange(0, 4000).Draw(t, "first"), rapid.IntRange(1, 300).Draw(t, "n")
 				for i := range n {
-					set(fmt.Sprintf("/registry/pods/%04d", first+i), Liveness(i%3%2))
+					set(shape.key(first+i), Liveness(i%3%2))
 				}
 			},
 			"delete a run": func(t *rapid.T) {
@@ -165,8 +196,8 @@ func TestTreeEqualsModel(t *testing.T) {
 			},
 			"get": func(t *rapid.T) {
 				k := key.Draw(t, "key")
-				v, ok := tree.Get(k)
-				if i, found := want.find(k); found != ok || found && want[i].value != v {
+				data, v, ok := tree.Get(k)
+				if i, found := want.find(k); found != ok || found && !want[i].is([]byte(k), data, v) {
 					t.Fatalf("Get(%q) = %d, %v", k, v, ok)
 				}
 			},
@@ -175,21 +206,54 @@ func TestTreeEqualsModel(t *testing.T) {
 			},
 			"": func(t *rapid.T) {
 				lo, hi := key.Draw(t, "lo"), key.Draw(t, "hi")
-				equal(t, tree, want, lo, hi)
+				equal(t, tree, want, shape.long, lo, hi)
 				if len(snapshots) > 0 {
 					s := rapid.SampledFrom(snapshots).Draw(t, "snapshot")
-					equal(t, s.tree, s.want, lo, hi)
+					equal(t, s.tree, s.want, shape.long, lo, hi)
 				}
 			},
 		})
 	})
 }
 
+// TestLongKeysSplitLeaves adds and removes keys that are larger than a leaf should be. A write copies its leaf, so no
+// leaf may collect many of them.
+func TestLongKeysSplitLeaves(t *testing.T) {
+	const mostLongKeys = 6 // a leaf of maxItems is halved that often
+	tree, rng := build(500), rand.New(rand.NewPCG(1, 2))
+	tail := strings.Repeat("x", 2*maxBytes)
+	for i := range 5000 {
+		key := testKey(rng.IntN(500))
+		if rng.IntN(4) > 0 {
+			key += tail
+		}
+		if shrinks := i/1000%2 == 1; shrinks {
+			tree.Delete(key)
+		} else {
+			tree.Set(key, Live, nil, i)
+		}
+		if bytes := largestLeaf(tree.root); bytes > mostLongKeys*len(tail)+maxBytes {
+			t.Fatalf("after %d writes, a leaf has %d bytes", i, bytes)
+		}
+	}
+	if err := tree.check(true); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func largestLeaf(n *node[int]) int {
+	bytes := len(n.records)
+	for _, kid := range n.kids {
+		bytes = max(bytes, largestLeaf(kid))
+	}
+	return bytes
+}
+
 func TestVisitStops(t *testing.T) {
 	tree := build(1000)
 	for _, limit := range []int{1, 2, 47, 500} {
 		var seen []int
-		tree.Ascend(testKey(100), "", func(_ string, v int) bool { seen = append(seen, v); return len(seen) < limit })
+		tree.Ascend(testKey(100), "", func(_, _ []byte, v int) bool { seen = append(seen, v); return len(seen) < limit })
 		if len(seen) != limit || seen[0] != 100 || seen[limit-1] != 100+limit-1 {
 			t.Errorf("Ascend to %d items: %v", limit, seen)
 		}
@@ -202,7 +266,7 @@ func TestEmptyRange(t *testing.T) {
 		if n := tree.Count(r[0], r[1]); n != 0 {
 			t.Errorf("Count(%q, %q) = %d", r[0], r[1], n)
 		}
-		tree.Ascend(r[0], r[1], func(key string, _ int) bool { t.Errorf("Ascend(%q, %q): %q", r[0], r[1], key); return true })
+		tree.Ascend(r[0], r[1], func(key, _ []byte, _ int) bool { t.Errorf("Ascend(%q, %q): %q", r[0], r[1], key); return true })
 	}
 }
 
@@ -212,7 +276,7 @@ func TestSnapshotIsReadOnly(t *testing.T) {
 		t.Error("a snapshot's snapshot is another tree")
 	}
 	for name, write := range map[string]func(){
-		"Set":    func() { s.Set("a", Live, 1) },
+		"Set":    func() { s.Set("a", Live, nil, 1) },
 		"Delete": func() { s.Delete(testKey(1)) },
 	} {
 		func() {
@@ -235,19 +299,19 @@ func TestBuilderRefusesDisorder(t *testing.T) {
 				}
 			}()
 			var b Builder[int]
-			b.Append("b", Live, 1)
-			b.Append(second, Live, 2)
+			b.Append("b", Live, nil, 1)
+			b.Append(second, Live, nil, 2)
 		}()
 	}
 }
 
 func TestBuilderSizes(t *testing.T) {
-	for n := range 3 * mergeItems * mergeItems {
+	for n := range 3 * builtItems * builtItems {
 		if n > 200 && n%97 != 0 {
 			continue
 		}
 		tree := build(n)
-		if err := tree.check(); err != nil {
+		if err := tree.check(false); err != nil {
 			t.Fatalf("%d items: %v", n, err)
 		}
 		if tree.Live() != n {
@@ -280,7 +344,7 @@ func TestReadersOfSnapshots(t *testing.T) {
 			for !done.Load() {
 				s := published.Load()
 				sum := 0
-				s.tree.Ascend("", "", func(_ string, v int) bool { sum += v; return true })
+				s.tree.Ascend("", "", func(_, _ []byte, v int) bool { sum += v; return true })
 				if live := s.tree.Count("", "~"); sum != s.sum || live != s.live {
 					t.Errorf("snapshot sums up to %d and has %d live items, want %d and %d", sum, live, s.sum, s.live)
 					return
@@ -291,21 +355,21 @@ func TestReadersOfSnapshots(t *testing.T) {
 	for range rounds {
 		for range 20 {
 			k := testKey(rng.IntN(2 * keys))
-			old, _ := tree.Get(k)
+			_, old, _ := tree.Get(k)
 			sum -= old
 			if rng.IntN(3) == 0 {
 				tree.Delete(k)
 				continue
 			}
 			v := rng.IntN(1000)
-			tree.Set(k, Liveness(rng.IntN(2)), v)
+			tree.Set(k, Liveness(rng.IntN(2)), dataOf(v), v)
 			sum += v
 		}
 		publish()
 	}
 	done.Store(true)
 	wg.Wait()
-	if err := tree.check(); err != nil {
+	if err := tree.check(false); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -316,7 +380,7 @@ func testKey(i int) string { return fmt.Sprintf("/registry/pods/default/pod-%07d
 func build(n int) *Tree[int] {
 	var b Builder[int]
 	for i := range n {
-		b.Append(testKey(i), Live, i)
+		b.Append(testKey(i), Live, dataOf(i), i)
 	}
 	return b.Tree()
 }

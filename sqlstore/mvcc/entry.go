@@ -5,32 +5,30 @@ package mvcc
 
 import (
 	"sort"
-
-	"keelson.io/keelson/sqlstore/index"
+	"strings"
 )
 
-// Entry is a key with its writes in revision order, at least one. An entry never changes: a write creates a new entry,
-// so that older views stay valid. The earlier writes may share their array with the previous entry, which only uses its
-// own length.
+// Entry is a key with its writes in revision order, at least one.
 type Entry struct {
 	Key  string
-	last *Version
-	// earlier has no pointers, so the garbage collector does not look at these writes, which may be millions.
+	last Meta
+	// earlier has no pointers, so the garbage collector does not look at these writes, which may be millions. Older
+	// views share the array, and use only their own length.
 	earlier []Meta
 }
 
 // NewEntry returns the entry of a key after its first write.
-func NewEntry(key string, v *Version) *Entry { return &Entry{Key: key, last: v} }
+func NewEntry(key string, m Meta) Entry { return Entry{Key: key, last: m} }
 
-// With returns the entry after one more write. Of the last write before, the entry keeps no value.
-func (e *Entry) With(v *Version) *Entry {
-	return &Entry{Key: e.Key, last: v, earlier: append(e.earlier, e.last.Meta)}
+// Add adds a write. The entry must be the key's newest, because it appends to an array that older entries share.
+func (e *Entry) Add(m Meta) {
+	e.earlier = append(e.earlier, e.last)
+	e.last = m
 }
 
-// Load adds a write to an entry that is not published yet.
-func (e *Entry) Load(m Meta) {
-	e.earlier = append(e.earlier, e.last.Meta)
-	e.last.Meta = m
+// Clone returns a copy that stays valid after a scan has moved on.
+func (e *Entry) Clone() *Entry {
+	return &Entry{Key: strings.Clone(e.Key), last: e.last, earlier: e.earlier}
 }
 
 // Len returns the number of writes.
@@ -39,32 +37,20 @@ func (e *Entry) Len() int { return len(e.earlier) + 1 }
 // Meta returns write i, counted from the oldest. The caller must not change it.
 func (e *Entry) Meta(i int) *Meta {
 	if i == len(e.earlier) {
-		return &e.last.Meta
+		return &e.last
 	}
 	return &e.earlier[i]
 }
 
-// Last returns the newest version, a tombstone included.
-func (e *Entry) Last() *Version { return e.last }
+// Last returns the newest write, a tombstone included. The caller must not change it.
+func (e *Entry) Last() *Meta { return &e.last }
 
-// Live returns the newest version, nil if it is a tombstone.
-func (e *Entry) Live() *Version {
-	if e.last.Tombstone() {
-		return nil
+// At returns the version that a reader at revision rev sees, or the zero Meta if the key did not exist then.
+func (e *Entry) At(rev int64) Meta {
+	if m := e.Latest(rev); m != nil && m.Exists() {
+		return *m
 	}
-	return e.last
-}
-
-// At returns the version that a reader at revision rev sees, nil if the key did not exist then. An earlier version than
-// the last comes without its value.
-func (e *Entry) At(rev int64) *Version {
-	if e.last.Revision <= rev {
-		return e.Live()
-	}
-	if m := e.Latest(rev); m != nil && !m.Tombstone() {
-		return earlierVersion(m)
-	}
-	return nil
+	return Meta{}
 }
 
 // Exists says whether the key existed at revision rev.
@@ -76,7 +62,7 @@ func (e *Entry) Exists(rev int64) bool {
 // Latest returns the newest write with revision <= rev, which may be a tombstone, or nil if there is no such write.
 func (e *Entry) Latest(rev int64) *Meta {
 	if e.last.Revision <= rev {
-		return &e.last.Meta
+		return &e.last
 	}
 	if i := e.after(rev); i > 0 {
 		return &e.earlier[i-1]
@@ -97,16 +83,8 @@ func (e *Entry) Since(rev int64) int {
 	return e.after(rev - 1)
 }
 
-// Version returns the version of write i. An earlier version than the last comes without its value.
-func (e *Entry) Version(i int) *Version {
-	if i == len(e.earlier) {
-		return e.last
-	}
-	return earlierVersion(&e.earlier[i])
-}
-
 // Write returns the version that was written at position sub of a revision, nil if the entry has no such version.
-func (e *Entry) Write(revision int64, sub int32) *Version {
+func (e *Entry) Write(revision int64, sub int32) *Meta {
 	i := sort.Search(e.Len(), func(i int) bool {
 		m := e.Meta(i)
 		return m.Revision > revision || m.Revision == revision && m.Sub >= sub
@@ -114,15 +92,7 @@ func (e *Entry) Write(revision int64, sub int32) *Version {
 	if i == e.Len() || e.Meta(i).Revision != revision || e.Meta(i).Sub != sub {
 		return nil
 	}
-	return e.Version(i)
-}
-
-// Liveness says how the index counts the entry.
-func (e *Entry) Liveness() index.Liveness {
-	if e.last.Tombstone() {
-		return index.Dead
-	}
-	return index.Live
+	return e.Meta(i)
 }
 
 // Obsolete returns the number of the oldest writes that a compaction at rev removes. The newest write at or below rev

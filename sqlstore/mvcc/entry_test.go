@@ -18,9 +18,9 @@ func TestReplacedWritesHaveNoObjects(t *testing.T) {
 		return m.HeapObjects
 	}
 	before := objects()
-	e := NewEntry("key", newValue())
+	e := NewEntry("key", Meta{})
 	for range writes {
-		e = e.With(newValue())
+		e.Add(Meta{})
 	}
 	if n := int64(objects() - before); n > writes/100 {
 		t.Errorf("%d writes take %d objects on the heap", writes, n)

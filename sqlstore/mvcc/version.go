@@ -4,7 +4,7 @@
 package mvcc
 
 import (
-	"sync/atomic"
+	"encoding/binary"
 	"unsafe"
 
 	"keelson.io/keelson/sqlstore/wire"
@@ -24,58 +24,34 @@ type Meta struct {
 // MetaBytes is the memory of a Meta.
 const MetaBytes = int64(unsafe.Sizeof(Meta{}))
 
-// Version is a write with its value. The value may come and go: the cache may evict it, and a reader may load it again.
-type Version struct {
-	Meta
-	data  atomic.Pointer[byte] // first byte of the encoded KeyValue; nil while only SQLite has it
-	flags atomic.Uint32
-	place int32 // in the Cache, whose lock guards it
-}
-
-// The flags of a version.
-const (
-	touched     = 1 << iota // read since the cache last looked at it
-	everTouched             // read at any time
-	replaced                // SQLite has a newer write of the key
-	private                 // only one reader has the version
-)
-
-// earlierVersion returns a version for a reader of an earlier write.
-func earlierVersion(m *Meta) *Version {
-	v := &Version{Meta: *m}
-	v.flags.Store(private)
-	return v
-}
-
 // Tombstone says whether the write deleted the key.
 func (m *Meta) Tombstone() bool { return m.Number == 0 }
 
-// Encoded returns the bytes of the mvccpb.KeyValue, nil if they are not in memory. The caller must not change them.
-func (v *Version) Encoded() []byte {
-	p := v.data.Load()
-	if p == nil {
-		return nil
+// Exists says whether the write is a put. The zero Meta stands for a key that does not exist.
+func (m *Meta) Exists() bool { return m.Number != 0 }
+
+// pack appends the write to a buffer. Most of its numbers are small, or close to its revision.
+func (m *Meta) pack(b []byte) []byte {
+	for _, n := range [...]int64{m.Revision, m.Seq, m.Revision - m.Create, m.Number, m.Lease, int64(m.Sub), int64(m.Size)} {
+		b = binary.AppendUvarint(b, uint64(n))
 	}
-	return unsafe.Slice(p, v.Size)
+	return b
 }
 
-// Touch tells the cache that a client has read the value. Watchers, which get each value once, don't call it.
-func (v *Version) Touch() {
-	if v.flags.Load()&touched == 0 {
-		v.flags.Or(touched | everTouched)
+// unpack sets the write to one that pack has encoded. It is faster than binary.Uvarint, because it trusts the bytes.
+func (m *Meta) unpack(data []byte) {
+	var (
+		n        [7]int64
+		i, shift uint
+	)
+	for _, b := range data {
+		n[i] |= int64(b&0x7f) << (shift & 63)
+		if shift += 7; b < 0x80 {
+			i, shift = i+1, 0
+		}
 	}
-}
-
-// SetEncoded sets the bytes of the mvccpb.KeyValue of a new version.
-func (v *Version) SetEncoded(data []byte) {
-	v.Size = int32(len(data))
-	v.data.Store(unsafe.SliceData(data))
-}
-
-// evict gives the value up, which SQLite has.
-func (v *Version) evict() {
-	v.place = nowhere
-	v.data.Store(nil)
+	m.Revision, m.Seq, m.Create, m.Number = n[0], n[1], n[0]-n[2], n[3]
+	m.Lease, m.Sub, m.Size = n[4], int32(n[5]), int32(n[6])
 }
 
 // Metadata is the write's KeyValue without its value.

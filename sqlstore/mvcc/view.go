@@ -3,21 +3,19 @@
 
 package mvcc
 
-import "keelson.io/keelson/sqlstore/index"
-
 // View is one state of the store as readers see it. It never changes.
 type View struct {
-	Tree            *index.Tree[*Entry]
+	Tree            Tree
 	Revision        int64
 	CompactRevision int64 // below it nothing can be read; -1 before the first compaction
 	// Restores counts the restores before this view. The same row number may belong to another write after a restore.
 	Restores int
 }
 
-// Pair is a key's entry with the version that a reader sees.
+// Pair is a key with the version that a reader sees.
 type Pair struct {
-	Entry   *Entry
-	Version *Version
+	Key     string
+	Version Meta
 }
 
 // bounds converts a request's key and range_end to [lo, hi) of the index. An empty hi means no upper end. single says
@@ -51,7 +49,7 @@ func (w *View) Count(key, end []byte, rev int64) int64 {
 		return int64(w.Tree.Count(lo, hi))
 	}
 	var n int64
-	w.Tree.Ascend(lo, hi, func(_ string, e *Entry) bool {
+	w.Tree.Scan(lo, hi, func(e *Entry) bool {
 		if e.Exists(rev) {
 			n++
 		}
@@ -60,61 +58,50 @@ func (w *View) Count(key, end []byte, rev int64) int64 {
 	return n
 }
 
-// Collect returns up to limit keys of the range at rev in key order. A limit of 0 means no limit.
-func (w *View) Collect(key, end []byte, rev, limit int64) []Pair {
-	var out []Pair
-	switch {
-	case len(end) == 0:
-	case limit > 0:
-		out = make([]Pair, 0, min(limit, 1024))
-	case rev == w.Revision: // otherwise it takes long to count
-		out = make([]Pair, 0, w.Count(key, end, rev))
-	}
-	w.Each(key, end, rev, func(p Pair) bool {
-		out = append(out, p)
-		return limit == 0 || int64(len(out)) < limit
-	})
-	return out
-}
-
 // Each calls fn for each key of the range that exists at rev, in key order. It ends when fn returns false. At the
-// view's own revision, deleted keys cost nothing.
-func (w *View) Each(key, end []byte, rev int64, fn func(Pair) bool) {
+// view's own revision, deleted keys cost nothing. The arguments of fn are valid only during the call.
+func (w *View) Each(key, end []byte, rev int64, fn func(key string, v *Meta) bool) {
 	lo, hi, single := bounds(key, end)
 	if single {
-		if e, ok := w.Tree.Get(lo); ok {
-			if v := e.At(rev); v != nil {
-				fn(Pair{e, v})
-			}
+		if e, ok := w.Tree.Get(lo); ok && e.Exists(rev) {
+			fn(lo, new(e.At(rev)))
 		}
 		return
 	}
 	if emptyRange(lo, hi) {
 		return
 	}
-	ascend := w.Tree.Ascend
+	ascend := w.Tree.items.Ascend
 	if rev == w.Revision {
-		ascend = w.Tree.AscendLive
+		ascend = w.Tree.items.AscendLive
 	}
-	ascend(lo, hi, func(_ string, e *Entry) bool {
-		v := e.At(rev)
-		return v == nil || fn(Pair{e, v})
-	})
+	ascend(lo, hi, unpacking(func(e *Entry) bool {
+		v := e.Latest(rev)
+		return v == nil || v.Tombstone() || fn(e.Key, v)
+	}))
 }
 
 // Entries calls fn for each entry of the range in key order, also for deleted keys that have history. It ends when fn
-// returns false.
+// returns false. fn may keep the entries.
 func (w *View) Entries(key, end []byte, fn func(*Entry) bool) {
 	lo, hi, single := bounds(key, end)
 	if single {
 		if e, ok := w.Tree.Get(lo); ok {
-			fn(e)
+			fn(e.Clone())
 		}
 		return
 	}
 	if !emptyRange(lo, hi) {
-		w.Tree.Ascend(lo, hi, func(_ string, e *Entry) bool { return fn(e) })
+		w.Tree.Scan(lo, hi, func(e *Entry) bool { return fn(e.Clone()) })
 	}
+}
+
+// Rewritten is Entries for all keys that have more than one write. It does not decode the other entries.
+func (w *View) Rewritten(fn func(*Entry) bool) {
+	visit := unpacking(func(e *Entry) bool { return fn(e.Clone()) })
+	w.Tree.items.Ascend("", "", func(key, data []byte, earlier *[]Meta) bool {
+		return earlier == nil || visit(key, data, earlier)
+	})
 }
 
 // Keeps says whether a write survives the last compaction. A write at the compacted revision itself does not survive if

@@ -6,6 +6,7 @@ package watch
 import (
 	"errors"
 	"sync/atomic"
+	"unsafe"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
@@ -16,19 +17,16 @@ import (
 // errCompacted says that a part of a watcher's history was compacted before it was read.
 var errCompacted = errors.New("watch: the history of a watcher was compacted")
 
-// Event is a write as watchers see it. Prev is the key's version at the revision before, nil if the key did not exist.
+// Event is a write as watchers see it. Prev is the key's version at the revision before, or the zero Meta.
 type Event struct {
 	Key           string
-	Version, Prev *mvcc.Version
+	Version, Prev mvcc.Meta
+	Encoded       []byte // the KeyValue of Version in an event from Store.Page; otherwise nil
 }
 
 // Bytes estimates the memory that the event takes in a queue.
 func (e *Event) Bytes() int64 {
-	n := int64(e.Version.Size) + int64(len(e.Key)) + 64
-	if e.Prev != nil {
-		n += int64(e.Prev.Size)
-	}
-	return n
+	return int64(e.Version.Size) + int64(e.Prev.Size) + int64(len(e.Key)) + int64(unsafe.Sizeof(sharedEvent{}))
 }
 
 // fitting returns the first events that take up to room bytes together, and their bytes. It splits no revision, and
@@ -50,8 +48,11 @@ func fitting(events []*sharedEvent, room int64) (fit []*sharedEvent, size int64)
 // the revision before the event's is compacted, or if the event creates the key, even after a deletion in the same
 // transaction. The result must not depend on what is still in memory.
 func (e *Event) showsPrev(compactRev int64) bool {
-	return e.Prev != nil && e.Version.Create != e.Version.Revision && e.Version.Revision > compactRev
+	return e.Prev.Exists() && e.Version.Create != e.Version.Revision && e.Version.Revision > compactRev
 }
+
+// needsValue says whether the store has to supply the event's value.
+func (e *Event) needsValue() bool { return e.Version.Exists() && e.Encoded == nil }
 
 // sharedEvent is an event in the queues of any number of streams. The first reader encodes it, the others use its
 // bytes.
@@ -79,18 +80,19 @@ func (e *sharedEvent) slot(withPrev bool) *atomic.Pointer[[]byte] {
 }
 
 // encode returns the bytes of the mvccpb.Event, or nil if it needs a value that is not in memory.
-func (e *sharedEvent) encode(withPrev bool) []byte {
+func (e *sharedEvent) encode(s Store, withPrev bool) []byte {
 	if data := e.slot(withPrev).Load(); data != nil {
 		return *data
 	}
-	var kv, prev []byte
-	if !e.Version.Tombstone() {
-		if kv = e.Version.Encoded(); kv == nil {
+	var prev []byte
+	kv := e.Encoded
+	if e.needsValue() {
+		if kv = s.Cached(&e.Version); kv == nil {
 			return nil
 		}
 	}
 	if withPrev {
-		if prev = e.Prev.Encoded(); prev == nil {
+		if prev = s.Cached(&e.Prev); prev == nil {
 			return nil
 		}
 	}

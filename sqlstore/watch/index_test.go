@@ -31,7 +31,7 @@ func TestMatch(t *testing.T) {
 		for range 200 {
 			events := make([]Event, 1+rng.IntN(100))
 			for i := range events {
-				events[i] = Event{Key: key(), Version: &mvcc.Version{}}
+				events[i] = Event{Key: key(), Version: mvcc.Meta{Seq: int64(i)}}
 			}
 			touched := x.match(events, nil)
 			for _, w := range all {
@@ -41,7 +41,7 @@ func TestMatch(t *testing.T) {
 						want = append(want, e)
 					}
 				}
-				if !slices.EqualFunc(w.pending, want, func(a *sharedEvent, b Event) bool { return a.Event == b }) {
+				if !slices.EqualFunc(w.pending, want, func(a *sharedEvent, b Event) bool { return a.Key == b.Key && a.Version == b.Version }) {
 					t.Fatalf("a watcher of [%s, %s) got %d events, want %d", w.lo, w.hi, len(w.pending), len(want))
 				}
 				if slices.Contains(touched, w) != (len(want) > 0) {
@@ -61,7 +61,7 @@ func TestMatchManyEvents(t *testing.T) {
 	x.insert(w)
 	events := make([]Event, 1000)
 	for i := range events {
-		events[i] = Event{Key: fmt.Sprint(1000 + i), Version: &mvcc.Version{}}
+		events[i] = Event{Key: fmt.Sprint(1000 + i)}
 	}
 	n := testing.AllocsPerRun(10, func() {
 		x.match(events, nil)

@@ -8,6 +8,8 @@ import (
 	"errors"
 	"runtime"
 	"slices"
+
+	"keelson.io/keelson/sqlstore/mvcc"
 )
 
 // Next returns the stream's next batch, and waits until there is one. Errors: ErrClosed, ctx's, or an error of the
@@ -164,17 +166,17 @@ func (st *Stream) encode(ctx context.Context, w *watcher, events []*sharedEvent,
 func (st *Stream) encodeGroup(
 	ctx context.Context, events []*sharedEvent, withPrev func(*sharedEvent) bool, out [][]byte,
 ) ([][]byte, error) {
-	var writes []Write // of the events that can't be encoded yet
+	var writes []mvcc.Pair // of the events that can't be encoded yet
 	first := len(out)
 	for _, e := range events {
 		shown := withPrev(e)
-		data := e.encode(shown)
+		data := e.encode(st.hub.store, shown)
 		out = append(out, data)
-		if data == nil && !e.Version.Tombstone() {
-			writes = append(writes, Write{e.Key, e.Version})
+		if data == nil && e.needsValue() {
+			writes = append(writes, mvcc.Pair{Key: e.Key, Version: e.Version})
 		}
 		if data == nil && shown {
-			writes = append(writes, Write{e.Key, e.Prev})
+			writes = append(writes, mvcc.Pair{Key: e.Key, Version: e.Prev})
 		}
 	}
 	if len(writes) == 0 {
@@ -188,8 +190,9 @@ func (st *Stream) encodeGroup(
 		if out[first+i] != nil {
 			continue
 		}
-		var kv, prev []byte
-		if !e.Version.Tombstone() {
+		var prev []byte
+		kv := e.Encoded
+		if e.needsValue() {
 			if kv, values = values[0], values[1:]; kv == nil {
 				return nil, errCompacted
 			}

@@ -10,15 +10,27 @@ import "sort"
 type ring struct {
 	first     int64 // every event with revision >= first is here
 	limit     int
-	count     int
+	count     int // see weight
 	revisions [][]Event
+}
+
+// keyBytesPerEvent is the length of a key that takes as much memory as an event.
+const keyBytesPerEvent = 256
+
+// weight counts events for the ring's limit. Each has its own copy of the key, which may be as large as a request.
+func weight(events []Event) int {
+	n := len(events)
+	for i := range events {
+		n += len(events[i].Key) / keyBytesPerEvent
+	}
+	return n
 }
 
 // push adds revisions. SQLite has committed the rows up to committedSeq.
 func (r *ring) push(revisions [][]Event, committedSeq int64) {
 	r.revisions = append(r.revisions, revisions...)
 	for _, events := range revisions {
-		r.count += len(events)
+		r.count += weight(events)
 	}
 	drop := 0
 	for drop < len(r.revisions) && r.count > r.limit {
@@ -27,7 +39,7 @@ func (r *ring) push(revisions [][]Event, committedSeq int64) {
 		if last.Seq > committedSeq {
 			break
 		}
-		r.count -= len(events)
+		r.count -= weight(events)
 		r.first = last.Revision + 1
 		r.revisions[drop] = nil
 		drop++

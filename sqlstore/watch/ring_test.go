@@ -4,6 +4,7 @@
 package watch
 
 import (
+	"strings"
 	"testing"
 
 	"keelson.io/keelson/sqlstore/mvcc"
@@ -17,7 +18,7 @@ func TestRing(t *testing.T) {
 	for rev := int64(2); rev < 50; rev++ {
 		events := make([]Event, size)
 		for i := range events {
-			events[i].Version = &mvcc.Version{Meta: mvcc.Meta{Revision: rev, Seq: rev*size + int64(i)}}
+			events[i].Version = mvcc.Meta{Revision: rev, Seq: rev*size + int64(i)}
 		}
 		committed := rev / 10 * 10 // the newest committed revision
 		r.push([][]Event{events}, committed*size+size-1)
@@ -30,5 +31,17 @@ func TestRing(t *testing.T) {
 				t.Fatalf("at revision %d, from %d on: %v", rev, from, page)
 			}
 		}
+	}
+}
+
+// TestRingBoundsLongKeys writes one long key many times. Each event has a copy of the key.
+func TestRingBoundsLongKeys(t *testing.T) {
+	const limit = 1000
+	r, key := ring{first: 1, limit: limit}, strings.Repeat("k", 100*keyBytesPerEvent)
+	for rev := range int64(limit) {
+		r.push([][]Event{{{Key: key, Version: mvcc.Meta{Revision: rev + 1, Seq: rev}}}}, rev)
+	}
+	if bytes := len(r.revisions) * len(key); bytes == 0 || bytes > limit*keyBytesPerEvent {
+		t.Errorf("the ring has %d bytes of keys", bytes)
 	}
 }

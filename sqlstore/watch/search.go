@@ -45,15 +45,19 @@ func (w *watcher) search(view *mvcc.View, end int64) ([]Event, bool) {
 		writes  []found
 	)
 	most := 2 * pageEvents
-	visit := func(key string, e *mvcc.Entry) bool {
+	visit := func(e *mvcc.Entry) bool {
 		if visited++; visited > w.credit {
 			return false
 		}
+		var kept *mvcc.Entry
 		for i := e.Since(w.next.Revision); i < e.Len() && e.Meta(i).Revision < end; i++ {
-			if m := e.Meta(i); !w.passes(m.Tombstone()) || !view.Keeps(key, m) {
+			if m := e.Meta(i); !w.passes(m.Tombstone()) || !view.Keeps(e.Key, m) {
 				continue
 			}
-			if writes = append(writes, found{e, i}); len(writes) >= most {
+			if kept == nil {
+				kept = e.Clone()
+			}
+			if writes = append(writes, found{kept, i}); len(writes) >= most {
 				writes, end = firstPage(writes, end)
 				most = 2 * max(len(writes), pageEvents)
 			}
@@ -61,9 +65,9 @@ func (w *watcher) search(view *mvcc.View, end int64) ([]Event, bool) {
 		return true
 	}
 	if !w.single {
-		view.Tree.Ascend(w.lo, w.hi, visit)
+		view.Tree.Scan(w.lo, w.hi, visit)
 	} else if e, ok := view.Tree.Get(w.lo); ok {
-		visit(w.lo, e)
+		visit(&e)
 	}
 	if visited > w.credit {
 		w.needed, w.credit = 2*w.credit, 0
@@ -74,7 +78,7 @@ func (w *watcher) search(view *mvcc.View, end int64) ([]Event, bool) {
 	w.next = Position{Revision: end}
 	events := make([]Event, len(writes))
 	for i, f := range writes {
-		events[i] = Event{Key: f.entry.Key, Version: f.entry.Version(f.i)}
+		events[i] = Event{Key: f.entry.Key, Version: *f.meta()}
 		if w.prevKV {
 			events[i].Prev = f.entry.At(f.meta().Revision - 1)
 		}

@@ -13,18 +13,14 @@ import (
 type Store interface {
 	// View returns the newest published state, without blocking.
 	View() *mvcc.View
+	// Cached returns the encoded KeyValue of a write if it is in memory, and nil otherwise.
+	Cached(m *mvcc.Meta) []byte
 	// Values returns the encoded KeyValue of each write, nil if a compaction has deleted its row.
-	Values(ctx context.Context, writes []Write) ([][]byte, error)
+	Values(ctx context.Context, writes []mvcc.Pair) ([][]byte, error)
 	// Page reads a page of history from SQLite, from a position on and below revision end. All these revisions must be
 	// committed. A page consists of whole revisions. It has the events that wants selects, without Prev. Only the last
 	// revision may exceed room, in bytes. A compaction may have deleted rows of the page while it was read.
 	Page(ctx context.Context, from Position, end, room int64, wants func(key string, deleted bool) bool) (Page, error)
-}
-
-// Write is a write of a key that put a value.
-type Write struct {
-	Key     string
-	Version *mvcc.Version
 }
 
 // Position is the beginning of a revision in the history.

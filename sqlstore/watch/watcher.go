@@ -74,7 +74,7 @@ func (w *watcher) choose(revisions [][]Event, view *mvcc.View) []Event {
 	var out []Event
 	for _, events := range revisions {
 		for i := range events {
-			if e := &events[i]; w.selects(e.Key, e.Version.Tombstone()) && view.Keeps(e.Key, &e.Version.Meta) {
+			if e := &events[i]; w.selects(e.Key, e.Version.Tombstone()) && view.Keeps(e.Key, &e.Version) {
 				out = append(out, *e)
 			}
 		}
