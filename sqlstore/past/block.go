@@ -56,7 +56,7 @@ func newPacker() *packer {
 	if err != nil {
 		panic(fmt.Sprintf("past: zstd refuses constant options: %v", err)) // the options never change
 	}
-	return &packer{encoder: encoder}
+	return &packer{encoder: encoder, raw: make([]byte, 0, largeBlockBytes+largeBlockBytes/2)}
 }
 
 // size returns the bytes in the open block.

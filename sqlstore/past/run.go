@@ -56,6 +56,7 @@ func (s *Store) Begin(revision int64) *Run {
 	return &Run{
 		s: s, renewals: s.renewals, revision: revision, previous: previous,
 		packer: newPacker(), filer: newFiler(&s.opts, revision), left: map[string]bool{}, timeBounds: newTimeBounds(),
+		data:  make([]byte, 0, 2*waitBytes),
 		began: s.opts.Clock.Now(), elapsed: s.opts.Clock.Since(s.lastRun),
 	}
 }

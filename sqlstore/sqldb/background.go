@@ -198,6 +198,10 @@ func (db *DB) deleted(n int) {
 	if d.seqs = d.seqs[n:]; len(d.seqs) == 0 {
 		db.deletes = db.deletes[1:]
 		d.done <- nil
+		// The sweep follows, and need not save the pages in the undo file that are free at a checkpoint.
+		if (db.freePages-db.checkpoints.freePages)*db.pageSize > sliceBytes {
+			db.checkpoints.hurry()
+		}
 	}
 }
 

@@ -114,6 +114,7 @@ type checkpointer struct {
 	light       bool      // the mode, see above
 	at          int64     // size of the -wal file at which a checkpoint is due
 	last        time.Time // beginning of the last one
+	freePages   int64     // of the database at the last one
 	putOffUntil time.Time // no checkpoint is due before
 	retry       retry
 	holder      walHolder
@@ -201,6 +202,7 @@ func (c *checkpointer) run() error {
 	}
 	c.db.copies.endCheckpoint(wal)
 	c.db.walBytes, c.at = wal, wal+c.db.opts.CheckpointBytes
+	c.freePages = c.db.freePages
 	c.db.mu.Lock()
 	defer c.db.mu.Unlock()
 	if c.db.walIsKept(c.db.stats.WALBytes) {
