@@ -167,6 +167,13 @@ func TestOwnFiles(t *testing.T) {
 			check(t, err)
 		},
 		"a read of the history": func() { check(t, ownOpen(t, block).Close()) },
+		"a count while the history's directory is open": func() {
+			dir, err := os.Open(f.options().HistoryDir)
+			check(t, err)
+			check(t, ownOpen(t, f.store).Close())
+			f.activeFor(3)
+			check(t, dir.Close())
+		},
 		"connections": func() {
 			var conns []*os.File
 			for range 20 {

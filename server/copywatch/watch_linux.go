@@ -173,8 +173,9 @@ func (w *Watch) count(fd uintptr) error {
 	w.own = map[string]int{}
 	for _, link := range links {
 		path, _ := os.Readlink(ownFiles + link.Name()) // it may be closed by now
-		if slices.Contains(dirs, filepath.Dir(path)) {
-			w.own[strings.TrimSuffix(path, " (deleted)")]++
+		path = strings.TrimSuffix(path, " (deleted)")
+		if slices.Contains(dirs, filepath.Dir(path)) && path != w.history { // no event would take a folder away again
+			w.own[path]++
 		}
 	}
 	if w.forgot = w.read(fd); !w.forgot {
