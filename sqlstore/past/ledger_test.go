@@ -18,9 +18,6 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
-// versionBytes is about the space that a version of the fixture takes.
-const versionBytes = 3050
-
 // removeMany begins a compaction after a revision, which removes so many versions of each resource. It returns the run,
 // and the revision of the compaction.
 func (f *fixture) removeMany(after int64, counts map[string]int) (*Run, int64) {
