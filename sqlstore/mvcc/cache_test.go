@@ -168,7 +168,8 @@ func TestCacheCounts(t *testing.T) {
 			}
 		}
 	}
-	if c.Reset(0); c.Bytes() != 0 || c.count(all) != 0 {
+	c.Reset(0)
+	if c.Bytes() != 0 || c.count(all) != 0 {
 		t.Errorf("after Reset, the cache counts %d bytes, and %d values are in memory", c.Bytes(), c.count(all))
 	}
 }

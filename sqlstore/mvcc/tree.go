@@ -5,8 +5,8 @@ package mvcc
 
 import "keelson.io/keelson/sqlstore/index"
 
-// Tree maps keys to their entries. index.Tree says who may read and write it. The data of an item is the key's last
-// write, and its ref points to the earlier writes, if there are any.
+// Tree maps keys to their entries. As in index.Tree, one goroutine writes the tree, and any number read its snapshots.
+// The data of an item is the key's last write, and the item's ref points to the earlier writes, if there are any.
 type Tree struct{ items *index.Tree[*[]Meta] }
 
 // packedBytes is the most that a packed Meta takes.

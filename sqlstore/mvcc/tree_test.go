@@ -54,7 +54,8 @@ func TestBytesOfKey(t *testing.T) {
 	tree := podTree(pods)
 	bytes := (live() - before) / int64(tree.Live())
 	runtime.KeepAlive(tree)
-	if t.Logf("a key takes %d bytes", bytes); bytes > most {
+	t.Logf("a key takes %d bytes", bytes)
+	if bytes > most {
 		t.Errorf("want at most %d", most)
 	}
 }

@@ -276,12 +276,14 @@ func TestEndSweep(t *testing.T) {
 		must(t, db.do(t.Context(), func() error { return nil }))
 	}
 	_, err = db.Persist(t.Context())
-	if must(t, err); s.left(t, o.Path) == 0 {
+	must(t, err)
+	if s.left(t, o.Path) == 0 {
 		t.Fatal("the sweep has not paused")
 	}
 	must(t, db.EndSweep(t.Context()))
 	_, err = db.Persist(t.Context())
-	if must(t, err); s.left(t, o.Path) > 0 {
+	must(t, err)
+	if s.left(t, o.Path) > 0 {
 		t.Error("deleted rows are left")
 	}
 }

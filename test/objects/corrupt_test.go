@@ -14,7 +14,7 @@ import (
 )
 
 // TestCorruptHistoryFile flips a bit in the history of ConfigMaps, which have files of their own because of their age.
-// The first command must already say what is lost, and must still answer for the other resources.
+// The first command must already name the lost resource, and must still answer for the other resources.
 func TestCorruptHistoryFile(t *testing.T) {
 	t.Parallel()
 	server := harness.Start(t, harness.Keelson, harness.Options{Args: []string{"--history-retention=24h,1GiB,configmaps=48h"}})
