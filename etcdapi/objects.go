@@ -158,7 +158,7 @@ func (s *objectsService) period(ctx context.Context, r *objectspb.VersionsReques
 	if err != nil {
 		return nil, err
 	}
-	p := &objectspb.Period{Shorter: s.store.Shorter(key), HasBackups: &s.hasBackups, Ranges: int64(len(r.Ranges)), MaskId: maskID}
+	p := &objectspb.Period{Shorter: s.store.Shorter(key), HasBackups: &s.hasBackups, Ranges: int64(len(r.Ranges)), MaskId: objectspb.MaskID}
 	if p.Apart, err = s.store.Apart(ctx, ranges[:len(r.Ranges)]); err != nil {
 		return nil, err
 	}
@@ -242,7 +242,7 @@ func versionOf(v *past.Version, r *objectspb.VersionsRequest) *objectspb.Version
 	sent := &objectspb.Version{
 		Key: v.Key, Revision: v.Revision, NextRevision: v.End, CreateRevision: v.CreateRevision, Version: v.Row.Version, Lease: v.Lease,
 		Deleted: v.Tombstone, Time: max(v.Time, -v.Time), Approximate: v.Time < 0, Withheld: v.Withheld,
-		Value: reduced(v.Key, v.Value, r.Detail, r.MaskSecrets),
+		Value: r.Reduced(v.Key, v.Value),
 	}
 	if len(sent.Value) > 0 && !bytes.Equal(sent.Value, v.Value) {
 		sent.Size = int64(len(v.Value))
