@@ -42,6 +42,7 @@ type Member struct {
 	newest   int64              // revision, since the first Read
 
 	searched bool               // for others
+	members  int                // of the cluster; 0 if that is unknown
 	others   []*grpc.ClientConn // to the members that may take the place of the asked one
 	dialed   []*grpc.ClientConn // all connections
 }
@@ -128,6 +129,7 @@ func (m *Member) Read(ctx context.Context, q Query, fn func(Version) error) (p P
 	if errors.Is(err, errTurned) {
 		err = m.versions(ctx, &q, &p, pass, func() bool { return false })
 	}
+	p.HasUnaskedMember = m.searched && q.missing(p) > 0 && m.members != 1+len(m.others)
 	if status.Code(err) == codes.Aborted {
 		return p, ErrDeleted
 	}
@@ -179,7 +181,7 @@ func (m *Member) versions(ctx context.Context, q *Query, p *Period, pass passer,
 			if r.Period.Ranges == 0 {
 				return errOlder
 			}
-			if *p = period(r.Period); turn() {
+			if *p = q.period(r.Period); turn() {
 				return errTurned
 			}
 			err = q.check(*p, m.newest)
@@ -207,13 +209,13 @@ func (m *Member) moment(at Moment) *objectspb.Moment {
 	return &objectspb.Moment{At: &objectspb.Moment_Revision{Revision: at.Revision}}
 }
 
-func period(p *objectspb.Period) Period {
+func (q *Query) period(p *objectspb.Period) Period {
 	return Period{
 		Since: p.Since, Until: p.Until, SinceMax: max(p.Since, p.SinceMax), UntilMax: max(p.Until, p.UntilMax),
 		Oldest: p.Oldest, Named: p.GetNamed(), Shorter: p.Shorter, Restricted: p.Restricted,
 		OldestTime: timeOf(p.OldestTime), Time: timeOf(p.Time), next: string(p.NextKey),
-		Crowded: p.Crowded, Corrupt: p.Corrupt, others: p.OthersOldest, othersTime: timeOf(p.OthersOldestTime),
-		HasBackups: p.GetHasBackups(), NoBackups: !p.GetHasBackups(), MaskID: p.MaskId, apart: p.Apart,
+		Crowded: p.Crowded, Corrupt: p.Corrupt, Others: p.OthersOldest, OthersTime: timeOf(p.OthersOldestTime),
+		HasBackups: p.GetHasBackups(), NoBackups: !p.GetHasBackups(), MaskID: p.MaskId, Apart: q.resourcesAt(p.Apart),
 	}
 }
 

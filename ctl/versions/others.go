@@ -94,7 +94,7 @@ func (m *Member) periodAt(ctx context.Context, conn *grpc.ClientConn, q *Query) 
 	if r.Period.Ranges == 0 {
 		return Period{}, errOlder
 	}
-	return period(r.Period), nil
+	return q.period(r.Period), nil
 }
 
 // findOthers returns a connection to each other member of the cluster that answers and has caught up.
@@ -111,9 +111,8 @@ func (m *Member) findOthers(ctx context.Context, q *Query) (others []*grpc.Clien
 	)
 	key := q.firstKey()
 	seen := map[uint64]bool{m.first.MemberId: true}
-	members := 0
 	if m.Relays == nil {
-		endpoints, members = m.otherEndpoints(ctx)
+		endpoints, m.members = m.otherEndpoints(ctx)
 	}
 	for _, endpoint := range endpoints {
 		conn, err := m.client.Dial(endpoint)
@@ -130,7 +129,7 @@ func (m *Member) findOthers(ctx context.Context, q *Query) (others []*grpc.Clien
 				seen[r.Header.MemberId] = true
 				others = append(others, conn)
 			}
-			if len(seen) == members {
+			if len(seen) == m.members {
 				cancel() // the other endpoints are further addresses of these members
 			}
 		})

@@ -12,8 +12,8 @@ import (
 
 // TestChoiceOfMember compares a member whose Pods are crowded with one that has joined later.
 func TestChoiceOfMember(t *testing.T) {
-	crowded := period(&objectspb.Period{Since: 50, Oldest: 90, Crowded: "pods", OthersOldest: 10})
-	younger := period(&objectspb.Period{Since: 50, Oldest: 70})
+	crowded := new(Query).period(&objectspb.Period{Since: 50, Oldest: 90, Crowded: "pods", OthersOldest: 10})
+	younger := new(Query).period(&objectspb.Period{Since: 50, Oldest: 70})
 	pods := Query{Selection: Selection{Resource: &registry.Resource{Plural: "pods"}}}
 	if pods.missing(younger) >= pods.missing(crowded) {
 		t.Error("for Pods, the member with more of their versions is not preferred")

@@ -31,6 +31,9 @@ type Selection struct {
 	// AnyPrefix selects all keys that begin with a slash, apart from those of Except. A key that is no object's has an
 	// empty Version.Object.
 	AnyPrefix bool
+	// Facts says that the command only checks something with these objects, and neither shows nor writes them. The
+	// history service then sends a few fields of the CRDs, the Namespace and the PVs that its user may not list.
+	Facts bool
 }
 
 // Has says whether a selection names a resource, alone or in its Group.
@@ -46,14 +49,19 @@ func (s *Selection) Has(group, plural string) bool {
 // sends the whole selection, and the other objects are dropped here.
 const maxKeyBytes = 256 << 10
 
-// ranges returns the ranges of keys that have all selected objects. They are past.Ordered.
-func (s *Selection) ranges() (all []past.Range) {
+// HasFewKeys says whether a member can be asked for just the Keys.
+func (s *Selection) HasFewKeys() bool {
 	keyBytes := 0
 	for _, key := range s.Keys {
 		keyBytes += len(key)
 	}
+	return len(s.Keys) > 0 && keyBytes <= maxKeyBytes
+}
+
+// ranges returns the ranges of keys that have all selected objects. They are past.Ordered.
+func (s *Selection) ranges() (all []past.Range) {
 	switch {
-	case len(s.Keys) > 0 && keyBytes <= maxKeyBytes:
+	case s.HasFewKeys():
 		for _, key := range s.Keys {
 			all = append(all, past.Range{Key: []byte(key)})
 		}
@@ -115,8 +123,8 @@ func rangeBelow(dir string) past.Range {
 // firstKey returns a key that a user may read if they may read the selection.
 func (s *Selection) firstKey() []byte { return s.ranges()[0].Key }
 
-// object returns the object of a key in the ranges, and whether it is selected.
-func (s *Selection) object(key string) (registry.Key, bool) {
+// ObjectOf returns the object of a key in the ranges, and whether it is selected.
+func (s *Selection) ObjectOf(key string) (registry.Key, bool) {
 	if s.AnyPrefix {
 		k, _ := registry.Parse(key)
 		return k, true
@@ -138,17 +146,22 @@ func (s *Selection) object(key string) (registry.Key, bool) {
 
 // Apart returns those resources of a Group whose histories may begin later than those of the others: Secrets, crowded
 // resources, and those that are kept for a shorter time. Errors: those of Read.
-func Apart(ctx context.Context, source Source, s Selection) (apart []registry.Resource, err error) {
+func Apart(ctx context.Context, source Source, s Selection) ([]registry.Resource, error) {
 	p, err := source.Read(ctx, Query{Selection: s, Since: Newest, Changed: true}, func(Version) error { return nil })
-	if err != nil {
-		return nil, err
+	return p.Apart, err
+}
+
+// resourcesAt returns the resources of the Group that have some positions among the ranges.
+func (s *Selection) resourcesAt(positions []int64) (found []registry.Resource) {
+	if len(positions) == 0 || s.Keys != nil {
+		return nil
 	}
 	dirs := s.dirs(s.Group, s.Namespace)
 	for _, r := range s.Group {
 		position, _ := slices.BinarySearch(dirs, s.dir(r, s.Namespace))
-		if slices.Contains(p.apart, int64(position)) {
-			apart = append(apart, r)
+		if slices.Contains(positions, int64(position)) {
+			found = append(found, r)
 		}
 	}
-	return apart, nil
+	return found
 }

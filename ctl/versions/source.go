@@ -112,18 +112,26 @@ type Period struct {
 	Time time.Time
 	// MaskID is equal in two periods if the masks of their Secrets can be compared.
 	MaskID uint64
+	// Apart has those resources of a Group whose histories may begin later than those of the others.
+	Apart []registry.Resource
+	// Others and OthersTime are Oldest and OldestTime of the resources that are not crowded.
+	Others     int64
+	OthersTime time.Time
+	// HasUnaskedMember says that a part of the answer is missing, and that a member which may have it can't be reached.
+	HasUnaskedMember bool
 
-	next  string  // the first key after a page
-	apart []int64 // the positions of the ranges that Apart returns
-	// others and othersTime are Oldest and OldestTime of the resources that are not crowded.
-	others     int64
-	othersTime time.Time
+	// NamespaceCreated is the revision before which the history service hides the selected namespace, or 0.
+	NamespaceCreated int64
+	// Closed has the resources of those Keys that the history service has refused to look for.
+	Closed []registry.Resource
+
+	next string // the first key after a page
 }
 
 // WithoutCrowded returns the period of the resources that have not lost versions before the others.
 func (p Period) WithoutCrowded() Period {
 	if p.Crowded != "" {
-		p.Crowded, p.Oldest, p.OldestTime = "", p.others, p.othersTime
+		p.Crowded, p.Oldest, p.OldestTime = "", p.Others, p.OthersTime
 		p.Named = min(p.Named, p.Oldest)
 	}
 	return p
@@ -175,7 +183,7 @@ func (v *Version) Size() int { return cmp.Or(v.StoredSize, len(v.Value)) }
 // version returns a version of a selected object. ok is false for the other keys in the range.
 func (s *Selection) version(v *past.Version) (_ Version, ok bool) {
 	key := string(v.Key)
-	k, ok := s.object(key)
+	k, ok := s.ObjectOf(key)
 	if !ok {
 		return Version{}, false
 	}

@@ -131,17 +131,19 @@ func (s *Store) period(ctx context.Context, q *Query, ranges []past.Range) (p Pe
 	if err != nil {
 		return p, err
 	}
-	if p.apart, err = s.store.Apart(ctx, ranges); err != nil {
+	apart, err := s.store.Apart(ctx, ranges)
+	if err != nil {
 		return p, err
 	}
+	p.Apart = q.resourcesAt(apart)
 	var at int64
-	if p.Crowded, p.others, at, err = s.store.Crowded(ctx, key); err != nil {
+	if p.Crowded, p.Others, at, err = s.store.Crowded(ctx, key); err != nil {
 		return p, err
 	}
 	if p.Corrupt, err = s.store.Corrupt(ctx, p.Crowded); err != nil {
 		return p, err
 	}
-	p.othersTime = timeOf(at)
+	p.OthersTime = timeOf(at)
 	p.Shorter = p.Crowded == "" && usual.Shorter(past.ResourceOfRange(key))
 	if p.Since, p.SinceMax, err = revisions(q.Since, 0); err != nil {
 		return p, err
