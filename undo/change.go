@@ -187,7 +187,8 @@ func (p *planner) planKeptFields(h *KeyHistory) *Step {
 func (p *planner) dropLostOwners(c *change) {
 	refs := c.target.GetOwnerReferences()
 	kept := slices.DeleteFunc(slices.Clone(refs), func(ref metav1.OwnerReference) bool {
-		if HasOwner(c.now, ref) || p.existing.hasOwner(c.Object.Namespace, ref) || p.restoredUIDs[ref.UID] {
+		mayExist := p.ClosedKinds[KindOf(ref).GroupKind()] // the dry run asks for an administrator then
+		if mayExist || HasOwner(c.now, ref) || p.existing.hasOwner(c.Object.Namespace, ref) || p.restoredUIDs[ref.UID] {
 			return false
 		}
 		c.Note(LostOwner(ref))

@@ -20,6 +20,7 @@
 //     go back, and convert.go deals with a new storage version. autoscalers.go says whose replicas stay.
 //   - disks.go holds back each step that could delete a disk, and pending.go finds deletions that have not ended.
 //   - unread.go stops a plan that lacks content which a further flag would give.
+//   - confined.go stops a plan that needs more than the history service shows to its user.
 //   - access.go (with rules.go) and status.go stop a plan until the user has answered a question.
 //   - statefulsets.go, helm.go and certmanager.go have the commands for where these programs work against an undo.
 //   - references.go finds the owner references inside templates.

@@ -11,6 +11,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 )
 
 // A plan is only as good as what was read for it. The caller reads the objects that the arguments cover, and then what
@@ -151,6 +152,10 @@ type Present struct {
 	// Incident is the first write that the plan may undo, if a step may start a program. It asks for the custom
 	// resources, namespaces and CRDs whose deletions have been pending since Nearby before that.
 	Incident *Version
+	// Owners asks for Objects.Hidden, if some types are closed. It has the revision from which on dependents count.
+	Owners map[types.UID]int64
+	// Volumes says that deleted PVCs may get their PVs back.
+	Volumes bool
 }
 
 // PresentNeeds returns what a plan needs of the present. For each pending deletion, it also needs what the object
@@ -187,6 +192,10 @@ func PresentNeeds(objects *Objects, scope Scope) Present {
 		needs.Disks = needs.Disks || d.Is(StatefulSets) || isHeldPVC
 		mayStart = mayStart || d.mayStartProgram()
 		firsts = append(firsts, d.start())
+	}
+	needs.Volumes = hasPVC
+	if p.IsConfined || p.SecretsAreClosed {
+		needs.Owners = p.owners(changed)
 	}
 	if hasStatus && hasPVC {
 		needs.Areas[Area{Resource: PVs}] = true

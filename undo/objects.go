@@ -56,6 +56,12 @@ type Objects struct {
 	AskedCluster bool
 	// SecretsAreCrowded says that the history has lost the content of Secrets early, because they took too much space.
 	SecretsAreCrowded bool
+
+	// The rest says what the history service keeps from the user. Hidden has the types that some of Present.Owners have
+	// owned, and ClosedKinds the kinds of those Present.Objects and owners that were not looked for.
+	Hidden                           map[types.UID][]string
+	ClosedKinds                      map[schema.GroupKind]bool
+	SecretsAreClosed, DisksAreClosed bool
 }
 
 // KeyHistory has the known versions of a key, from the oldest.

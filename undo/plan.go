@@ -28,6 +28,7 @@ func Make(objects *Objects, scope Scope) *Plan {
 	p.guardDisks()
 	p.guardAdopted()
 	p.guardConflicts()
+	p.guardConfined()
 	p.findPending()
 	p.noteNewerRevisions()
 	p.findDifferencesOfCreations()
@@ -82,6 +83,9 @@ type Plan struct {
 	// Unread are the objects that the plan lacks only because a backup or a key was not given or has failed, or
 	// because Secrets are crowded.
 	Unread []*KeyHistory
+	// Incomplete are the objects that would come back without their dependents, because those have the ClosedTypes.
+	Incomplete  []*KeyHistory
+	ClosedTypes []Target
 	// BeforeHelm is the command for an earlier point in time, if this one lies inside an operation of Helm.
 	BeforeHelm string
 	// Unmatched are the arguments that cover no deleted object.
@@ -99,10 +103,11 @@ type Plan struct {
 // A pending deletion stops every plan, because a step may start the controller that finishes it. Any other trouble
 // stops a plan that changes or deletes: the steps may need each other, as a Deployment needs its old Secret before the
 // new one can go. A plan that only creates takes nothing away, and goes on, unless a repeated command could do better:
-// see unread.go and helm.go. A question stops every plan, too.
+// see unread.go and helm.go. A question stops every plan, too, and so does all that only an administrator can restore.
 func (p *Plan) Stops() bool {
 	isPremature := len(p.Unread) > 0 && len(p.Open()) > 0
-	return len(p.Pending()) > 0 || p.IsBlocked() || isPremature || p.BeforeHelm != "" || p.HasQuestions()
+	lacksRights := len(p.ForAdministrator()) > 0 || len(p.Incomplete) > 0
+	return lacksRights || len(p.Pending()) > 0 || p.IsBlocked() || isPremature || p.BeforeHelm != "" || p.HasQuestions()
 }
 
 // IsBlocked says whether the open steps may do harm without a step that can't be done.
@@ -240,6 +245,8 @@ type Outcome struct {
 	Unmet bool
 	// Trouble says that other steps may be harmful without this one.
 	Trouble bool
+	// NeedsAdministrator says that the user lacks a right that the step needs.
+	NeedsAdministrator bool
 	// Fields are those that were read back with other values.
 	Fields []string
 	// Differences are those that come with a step which succeeds.

@@ -64,6 +64,9 @@ type Scope struct {
 	// Manifests says that the objects are printed, and not created. Secrets then need Reveal.
 	Manifests, Reveal bool
 
+	// IsConfined says that the user sees little more than the Namespace, so that the plan must stay inside it.
+	IsConfined bool
+
 	// Commands builds the advice.
 	Commands Commands
 }
