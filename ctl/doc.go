@@ -11,6 +11,7 @@
 //
 //   - cli has the streams, tables, help and exit codes, and render prints objects.
 //   - connect, kube and relay reach a member, kube-apiserver, and a member through kube-apiserver.
+//   - service reaches the history service, which answers users who may read only a part of the store.
 //   - settings reads the settings of this machine's member, and fill sets flags from them.
 //   - host stops and starts that member.
 //   - source opens a member, a data directory or a backup, and etcdwal rolls a snapshot of etcd forward.
@@ -39,5 +40,5 @@
 // Under the name keelsonctl, a command connects through package relay only if --pod names a Pod (plugin_flags.go).
 // Under the name kubectl-keelson, it always connects that way, and only the commands that declare that they don't need
 // a member's node remain (plugin.go). Either way, such a command ignores the settings of this machine, which may belong
-// to another cluster.
+// to another cluster. If no relay starts, a command that reads only the history turns to the history service.
 package ctl

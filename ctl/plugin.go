@@ -85,7 +85,8 @@ func present(root *cobra.Command) {
   # Read from the members of the Helm chart, which run in another cluster
   kubectl keelson changes --pod keelson/keelson-0,keelson/keelson-1 --pod-context management`
 	root.Long = `The commands read from keelson through pods/exec in keelson's Pods, and write through kube-apiserver.
-They find the Pods of kubeadm automatically. For other Pods, pass --pod.
+They find the Pods of kubeadm automatically. For other Pods, pass --pod. If you may not exec there,
+they read from the history service, which shows you what you may list in your namespace.
 
 To operate, back up or restore keelson, run keelsonctl on a node. See docs/objects.md for undo, and
 docs/kubectl-plugin.md for permissions and limits.`

@@ -18,6 +18,7 @@ import (
 	"keelson.io/keelson/ctl/connect"
 	"keelson.io/keelson/ctl/kube"
 	"keelson.io/keelson/ctl/relay"
+	"keelson.io/keelson/ctl/service"
 )
 
 // podFlags are the flags of one command that say where the members' Pods are.
@@ -26,6 +27,7 @@ type podFlags struct {
 	needs               *cli.Needs
 	pods                []string
 	kubeconfig, context string
+	service             service.Route
 	// objects has the flags of kubectl, which name the cluster of the objects.
 	objects *kube.Flags
 }
@@ -46,6 +48,10 @@ func addPodFlags(cmd *cobra.Command, env *cli.Env) {
 	f.StringSliceVar(&p.pods, cli.PodFlag, nil, usage)
 	f.StringVar(&p.context, cli.PodContextFlag, "", "Context of the cluster in which the Pods run, if it is not the cluster of the objects.")
 	f.StringVar(&p.kubeconfig, cli.PodKubeconfigFlag, "", "Kubeconfig of the cluster in which the Pods run, if it is not the cluster of the objects.")
+	if needs.OnlyHistory {
+		f.StringVar(&p.service.URL, cli.HistoryServerFlag, "", "Read from the history service at this `URL`, and send your Kubernetes credential there.")
+		f.StringVar(&p.service.CAFile, cli.HistoryCAFlag, "", "CA bundle for verifying --history-server. Default: the system's CAs.")
+	}
 
 	check, prepare := cmd.PreRunE, cmd.PreRun
 	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
@@ -65,6 +71,10 @@ func addPodFlags(cmd *cobra.Command, env *cli.Env) {
 // apply makes the command connect through the Pods, if it is to.
 func (p *podFlags) apply(cmd *cobra.Command) error {
 	f := cmd.Flags()
+	p.service.Config = func() (*rest.Config, error) { return p.objects.Config(p.env.Warn) }
+	if f.Changed(cli.HistoryServerFlag) || f.Changed(cli.HistoryCAFlag) {
+		return p.useHistoryServer(f)
+	}
 	if !f.Changed(cli.PodFlag) {
 		if err := p.checkUnused(f); err != nil {
 			return err
@@ -98,9 +108,33 @@ func (p *podFlags) apply(cmd *cobra.Command) error {
 		HasPrefix: f.Changed("prefix"),
 		Waiting:   p.env.Waiting,
 	}, p.env.Warn)
+	if p.needs.OnlyHistory && !f.Changed(cli.PodFlag) { // named Pods may be of another store than the service reads
+		p.env.HistoryService = &p.service
+	}
 	if p.env.IsPlugin {
 		takeNamespace(p.needs.Namespace, p.objects)
 	}
+	return nil
+}
+
+// useHistoryServer makes the command read from the URL of --history-server, and from no other source.
+func (p *podFlags) useHistoryServer(f *pflag.FlagSet) error {
+	if !f.Changed(cli.HistoryServerFlag) {
+		return errors.New("--history-ca-file only applies with --history-server. Pass the URL of the history service, or remove the flag")
+	}
+	p.service.URL = strings.TrimSpace(p.service.URL)
+	if err := service.CheckURL(p.service.URL); err != nil {
+		return err
+	}
+	otherSources := []string{settingsFlag, "user", "password", "snapshot", "data-dir", "etcd-wal"}
+	for _, name := range slices.Concat(connect.DirectFlags, cli.PodFlags, otherSources) {
+		if f.Changed(name) {
+			return fmt.Errorf("--%s does not apply to the history service. Remove --%[1]s or --history-server", name)
+		}
+	}
+	p.objects.Pin()
+	p.env.HistoryService = &p.service
+	takeNamespace(p.needs.Namespace, p.objects)
 	return nil
 }
 

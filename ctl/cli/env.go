@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"keelson.io/keelson/ctl/connect"
+	"keelson.io/keelson/ctl/service"
 	"keelson.io/keelson/ctl/settings"
 )
 
@@ -24,7 +25,9 @@ type Streams struct {
 type Env struct {
 	Streams
 	Connection connect.Connection
-	Output     Format
+	// HistoryService is set if the command may read from the history service.
+	HistoryService *service.Route
+	Output         Format
 	// IsPlugin says that kubectl has started the program.
 	IsPlugin bool
 	// Settings are those of the member from which the command's flags were filled, or nil.

@@ -46,6 +46,8 @@ type Needs struct {
 	// OnlyAPI says that the command needs nothing from a member's node, and can connect through the member's Pod. Such
 	// a command gets --pod, and the plugin has it.
 	OnlyAPI bool
+	// OnlyHistory says that such a command reads only versions of objects, so the history service can answer it, too.
+	OnlyHistory bool
 	// Nothing says that the command needs no member at all, so the plugin has it, too.
 	Nothing bool
 	// KubeAPIServer has the flags with which the command itself connects to kube-apiserver. --pod uses them, too.

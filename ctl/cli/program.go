@@ -22,6 +22,12 @@ const (
 // PodFlags lists those flags.
 var PodFlags = []string{PodFlag, PodContextFlag, PodKubeconfigFlag}
 
+// The flags that say where the history service is.
+const (
+	HistoryServerFlag = "history-server"
+	HistoryCAFlag     = "history-ca-file"
+)
+
 // Program returns the beginning of a command that is printed for the user to run.
 func (a *Env) Program() string {
 	if a.IsPlugin {
@@ -30,8 +36,9 @@ func (a *Env) Program() string {
 	return "keelsonctl"
 }
 
-// IsRelayed says whether the command connects through kube-apiserver. Such a command can't use the member's files.
-func (a *Env) IsRelayed() bool { return a.Connection.Relays != nil }
+// IsRelayed says whether the command connects with a kubeconfig, through the relay or the history service. Such a
+// command can't use the member's files.
+func (a *Env) IsRelayed() bool { return a.Connection.Relays != nil || a.HistoryService != nil }
 
 // Subcommand returns the name of a command without that of the program, such as "snapshot save".
 func Subcommand(cmd *cobra.Command) string {

@@ -20,7 +20,7 @@ import (
 var paths = []string{
 	"data-dir", "wal-dir", "snapshot", "encryption-config", "temp-dir", "cacert", "cert", "key", "s3-ca-file", "s3-credentials-file",
 	"identity", "settings", "fallback", "etcd-wal", "kubeconfig", PodKubeconfigFlag, "certificate-authority", "client-certificate",
-	"client-key",
+	"client-key", HistoryCAFlag,
 }
 
 // Repeat returns the flags that are set and wanted, quoted, for a command line that the user may run in another shell.

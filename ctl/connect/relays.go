@@ -25,6 +25,15 @@ type Relays interface {
 	Dial(ctx context.Context, endpoint string) (net.Conn, error)
 }
 
+// NoRelayError says why no relay could be started.
+type NoRelayError struct{ cause error }
+
+// Error implements error.
+func (e *NoRelayError) Error() string { return e.cause.Error() }
+
+// Unwrap returns the cause.
+func (e *NoRelayError) Unwrap() error { return e.cause }
+
 // DirectFlags are the flags that Relays replace.
 var DirectFlags = []string{endpointsFlag, "cacert", "cert", "key", "insecure-transport", "insecure-skip-tls-verify"}
 
@@ -61,7 +70,7 @@ func (c *Connection) connectThroughRelays(ctx context.Context) (*clientv3.Client
 	}
 	endpoints, user, err := c.Relays.Start(ctx)
 	if err != nil {
-		return nil, err
+		return nil, &NoRelayError{err}
 	}
 	c.Endpoints = endpoints
 	c.CommonName = user.Name

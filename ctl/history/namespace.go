@@ -24,7 +24,7 @@ import (
 // CRDs.
 func (o *Reader) Resources(ctx context.Context, since versions.Moment) ([]registry.Resource, error) {
 	all := map[string]registry.Resource{} // by name
-	crds := versions.Query{Selection: o.Selection(Reference{Type: manifest.Definitions}), Since: since, Detail: versions.NoValue}
+	crds := versions.Query{Selection: o.crdFacts(), Since: since, Detail: versions.NoValue}
 	_, err := o.Read(ctx, crds, func(v versions.Version) error {
 		if plural, group, _ := strings.Cut(v.Object.Name, "."); strings.Contains(group, ".") {
 			all[v.Object.Name] = registry.Resource{Group: group, Plural: plural, Namespaced: true}
@@ -54,8 +54,11 @@ func (o *Reader) InNamespace(ctx context.Context, namespace string, since versio
 // Grouped is InNamespace for some resources.
 func (o *Reader) Grouped(ctx context.Context, resources []registry.Resource, namespace string) (all []versions.Selection, _ error) {
 	group := versions.Selection{Prefix: o.Prefix, Group: slices.Clone(resources), Namespace: namespace}
-	if namespace != "" {
+	o.warnOfClosed(namespace)
+	if namespace != "" && !o.From.Access.HidesNamespace {
 		all = append(all, versions.Selection{Prefix: o.Prefix, Resource: &manifest.Namespaces.Resource, Name: namespace})
+	}
+	if namespace != "" {
 		group.Group = slices.DeleteFunc(group.Group, func(r registry.Resource) bool { return !r.Namespaced })
 	}
 	apart, err := versions.Apart(ctx, o.Source, group)

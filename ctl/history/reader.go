@@ -80,6 +80,7 @@ func (o *Reader) AddFlags(cmd *cobra.Command) {
 	f.StringVarP(&o.Namespace, "namespace", "n", "default", "Namespace of the objects.")
 	f.BoolVarP(&o.AllNamespaces, "all-namespaces", "A", false, "Select the objects of all namespaces.")
 	o.Needs(cmd).Namespace = f.Lookup("namespace")
+	o.Needs(cmd).OnlyHistory = true
 	cmd.ValidArgsFunction = completeTypes
 	o.AddFlagsForAll(cmd)
 }
@@ -92,15 +93,21 @@ func (o *Reader) AddFlagsForAll(cmd *cobra.Command) {
 	o.SourceFlags.AddFlags(o.Env, cmd)
 	o.SourceFlags.AddTimeline(cmd)
 	run := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if cmd.Flags().Changed("namespace") && o.Namespace == "" && !o.AllNamespaces {
-			return errors.New("--namespace is empty. Pass a namespace, or -A for all namespaces")
-		}
+	runOpened := func(cmd *cobra.Command, args []string) (err error) {
 		if err := o.open(cmd.Context(), cmd.Flags().Changed("prefix")); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, o.Source.Close()) }()
-		err = o.repeat(func() error { return run(cmd, args) })
+		return o.repeat(func() error { return run(cmd, args) })
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("namespace") && o.Namespace == "" && !o.AllNamespaces {
+			return errors.New("--namespace is empty. Pass a namespace, or -A for all namespaces")
+		}
+		err := runOpened(cmd, args)
+		if errors.Is(err, source.ErrNeedsService) {
+			err = runOpened(cmd, args)
+		}
 		if o.prefixUnchecked && denied(err) {
 			return fmt.Errorf("%w. If kube-apiserver's --etcd-prefix is not %s, pass its value with --prefix", err, o.Prefix)
 		}
@@ -128,6 +135,7 @@ func (o *Reader) open(ctx context.Context, prefixGiven bool) (err error) {
 		o.Namespace = ""
 	}
 	o.SourceOptions.MasksSecrets = !o.Reveal && o.SourceOptions.Undo == nil
+	o.SourceOptions.Namespace = o.Namespace
 	if o.Source == nil {
 		o.From, err = o.SourceFlags.Open(ctx, o.SourceOptions)
 	} else {
@@ -153,6 +161,9 @@ func (o *Reader) Read(ctx context.Context, q versions.Query, fn func(versions.Ve
 	})
 	if err == nil {
 		err = CheckGroup(q.Selection, p)
+	}
+	if err == nil {
+		err = o.checkCreation(q, p)
 	}
 	if err != nil {
 		return p, err

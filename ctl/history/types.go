@@ -82,13 +82,18 @@ func (o *Reader) types(ctx context.Context, name string) ([]manifest.Type, error
 	return nil, cmp.Or(refusal, unknownType(name, crds))
 }
 
+// crdFacts selects what every user may know of the CRDs.
+func (o *Reader) crdFacts() versions.Selection {
+	return versions.Selection{Prefix: o.Prefix, Resource: &manifest.Definitions.Resource, Facts: true}
+}
+
 // crds returns the CRDs that the source knows, in the order of their groups.
 func (o *Reader) crds(ctx context.Context) ([]crd, error) {
 	if o.definitions != nil {
 		return o.definitions, nil
 	}
 	byKey := map[string]crd{}
-	_, err := o.known(ctx, o.Selection(Reference{Type: manifest.Definitions}), versions.Metadata, func(v versions.Version) bool {
+	_, err := o.known(ctx, o.crdFacts(), versions.Metadata, func(v versions.Version) bool {
 		if !v.Deleted && v.Revision > byKey[v.Key].revision {
 			if d, ok := crdOf(v); ok {
 				byKey[v.Key] = d

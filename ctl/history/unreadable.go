@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 
+	"keelson.io/keelson/ctl/source"
 	"keelson.io/keelson/ctl/versions"
 	metadata "keelson.io/keelson/registry/object"
 )
@@ -24,6 +25,9 @@ func (o *Reader) Unreadable(v versions.Version, err error) error {
 func (o *Reader) whyEncrypted(v versions.Version, err error) error {
 	keys := o.From.Keys
 	switch e, _ := metadata.EncryptionOf(v.Value); {
+	case o.From.Kind == source.Service && Decryptable(e):
+		return fmt.Errorf("%w. The history service can't decrypt it. Ask an administrator to restart the service with that key "+
+			"in its --encryption-config, and to check the KMS plugin if there is one", err)
 	case !e.ByKMS():
 		return fmt.Errorf("%w. Pass --encryption-config with an EncryptionConfiguration file that contains this key's name and secret. "+
 			"After a key rotation, pass the flag twice, for the old and the new file", err)

@@ -28,6 +28,9 @@ type Keys struct {
 	plugins []*kmsPlugin
 }
 
+// IsEmpty says that no file was passed.
+func (k Keys) IsEmpty() bool { return k.files == nil }
+
 // Decrypt tries the keys of each file, and the plugins of its KMS providers. It returns a value unchanged if it can't
 // be decrypted, because one such value must not hide the others. PluginError tells the cause.
 func (k Keys) Decrypt(ctx context.Context, key string, value []byte) []byte {

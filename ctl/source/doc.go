@@ -18,6 +18,7 @@
 //   - Location: replayed replays the part of the WAL archive that a query needs (replayed.go).
 //   - EtcdWAL: a versions.Store reads a snapshot that package etcdwal has rolled forward (etcd_wal.go).
 //   - Continued: for an undo, continued joins the files of an etcd to the running cluster (etcd_present.go).
+//   - Service: a service.Source asks the history service. service.go chooses between that and the relay.
 //
 // Joined continues a source with an earlier one: a member with its backups (backups.go), and the WAL archive with its
 // part before a gap (joined.go).

@@ -25,6 +25,8 @@ type Options struct {
 	AsStored bool
 	// MasksSecrets says that the command never shows or writes the content of a Secret.
 	MasksSecrets bool
+	// Namespace is that of the command, in which the history service checks the user's roles. It is empty for all.
+	Namespace string
 }
 
 // Undo says what undelete and revert want.
@@ -46,6 +48,9 @@ type opener struct {
 	keys    Keys     // they are read once, because a file may be a pipe
 	rescuer *rescuer // nil unless an undo reads a running member alone
 	status  *cli.Status
+
+	usesService bool  // instead of the relay
+	noService   error // why the service can't decrypt, once it was asked
 }
 
 // Open returns the versions of objects in the source that the flags name.
@@ -67,8 +72,13 @@ func (o *opener) open(ctx context.Context) (Opened, error) {
 	if err != nil {
 		return Opened{}, err
 	}
-	opened.Source = &counted{o.withKeys(opened.Source), o.status}
-	opened.Name = cmp.Or(o.Snapshot, o.dataDir)
+	opened.Source = o.withKeys(opened.Source)
+	if opened.Kind == Member && o.env.HistoryService != nil {
+		opened.relayed = &relayed{Source: opened.Source, opener: o}
+		opened.Source = opened.relayed
+	}
+	opened.Source = &counted{opened.Source, o.status}
+	opened.Name = cmp.Or(o.Snapshot, o.dataDir, opened.Name)
 	opened.Keys = o.keys
 	opened.opener = o
 	return opened, nil
@@ -94,8 +104,7 @@ func (o *opener) openKind(ctx context.Context) (Opened, error) {
 	case o.Snapshot != "":
 		return o.openFileWithTimes(ctx, SnapshotFile)
 	}
-	member, err := o.connect(ctx)
-	return Opened{Source: member, Kind: Member, member: member}, err
+	return o.openRunning(ctx)
 }
 
 func (o *opener) connect(ctx context.Context) (*runningMember, error) {

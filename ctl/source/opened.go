@@ -6,6 +6,7 @@ package source
 import (
 	"context"
 
+	"keelson.io/keelson/ctl/service"
 	"keelson.io/keelson/ctl/versions"
 )
 
@@ -27,6 +28,7 @@ const (
 	Location                     // any point in time of a backup location
 	EtcdWAL                      // a snapshot that was rolled forward with etcd's WAL
 	Continued                    // a SnapshotFile or an EtcdWAL, and then the running cluster
+	Service                      // the history service, which reads a running keelson
 )
 
 // Opened is an open source, with what was learned while it was opened.
@@ -34,19 +36,24 @@ type Opened struct {
 	// Source has the versions. The caller closes it, which also removes its temporary files.
 	Source Source
 	Kind   Kind
-	// Name is the data directory, the snapshot or the backup location as the user has typed it. A Member has none.
+	// Name is the data directory, the snapshot or the backup location as the user has typed it, or says where the
+	// Service is. A Member has none.
 	Name string
 	// HasWALArchive says that the source is a backup location with a WAL archive, or has the WAL of an etcd.
 	HasWALArchive bool
 	// Keys are those of --encryption-config.
 	Keys Keys
+	// Access says what the Service keeps from the user. It limits nothing for the other kinds.
+	Access service.Access
 
-	member *runningMember // of the kinds Member and Continued
-	opener *opener
+	member  *runningMember  // of the kinds Member and Continued
+	service *service.Source // of the kind Service
+	relayed *relayed        // of a Member that the Service may replace
+	opener  *opener
 }
 
 // Runs says whether the source ends with a running member.
-func (o *Opened) Runs() bool { return o.member != nil }
+func (o *Opened) Runs() bool { return o.member != nil || o.service != nil }
 
 // IsBackup says that the source does not tell what exists at present.
 func (o *Opened) IsBackup() bool {
@@ -57,9 +64,16 @@ func (o *Opened) IsBackup() bool {
 // closes both.
 func (o *Opened) Reopen(ctx context.Context) (Opened, error) { return o.opener.open(ctx) }
 
+// ReopenAsStored is Reopen for a caller that decrypts and masks the values itself.
+func (o *Opened) ReopenAsStored(ctx context.Context) (Opened, error) {
+	plain := *o.opener
+	plain.Options = Options{AsStored: true}
+	return plain.open(ctx)
+}
+
 // Renew lets the source know the writes since it was opened, if it is a running member.
 func (o *Opened) Renew(ctx context.Context) error {
-	if !o.Runs() {
+	if o.member == nil {
 		return nil
 	}
 	return o.member.Renew(ctx, o.opener.env.Connection.CommandTimeout)
@@ -68,14 +82,14 @@ func (o *Opened) Renew(ctx context.Context) error {
 // StopCopying tells the source that the command needs only current objects. The source then no longer downloads a
 // snapshot of a running etcd just to search for names.
 func (o *Opened) StopCopying() {
-	if o.Runs() {
+	if o.member != nil {
 		o.member.onlyPresent = true
 	}
 }
 
 // CopyEtcd makes the copy of a running etcd without waiting for a query that needs it.
 func (o *Opened) CopyEtcd(ctx context.Context, prefix string) error {
-	if !o.Runs() || o.member.copied != nil || !o.member.isEtcd(ctx, versions.Selection{Prefix: prefix}) {
+	if o.member == nil || o.member.copied != nil || !o.member.isEtcd(ctx, versions.Selection{Prefix: prefix}) {
 		return nil
 	}
 	if err := o.member.copyStore(ctx); err != nil {
@@ -87,7 +101,7 @@ func (o *Opened) CopyEtcd(ctx context.Context, prefix string) error {
 // RescueEtcd saves a snapshot and the WAL of the running etcd for an undo, unless files of this incident have a
 // revision already. A failure is only a warning.
 func (o *Opened) RescueEtcd(ctx context.Context, revision int64) {
-	if o.Runs() && o.member.neededCopy {
+	if o.member != nil && o.member.neededCopy {
 		o.opener.rescuer.rescue(ctx, revision)
 	}
 }
@@ -95,7 +109,7 @@ func (o *Opened) RescueEtcd(ctx context.Context, revision int64) {
 // EtcdAdvice says how to reach what an etcd has compacted. It is empty unless old versions were read from an etcd.
 func (o *Opened) EtcdAdvice() string {
 	hasEtcdFiles := o.Kind == EtcdWAL || o.Kind == Continued
-	copiesEtcd := o.Runs() && o.member.neededCopy
+	copiesEtcd := o.member != nil && o.member.neededCopy
 	if hasEtcdFiles || copiesEtcd {
 		return etcdAdvice
 	}

@@ -96,7 +96,7 @@ func (c *changes) run(ctx context.Context, args []string) error {
 	history.CheckClocks(c.Err, writes)
 	switch {
 	case c.watch:
-		return c.follow(ctx, args, writes, until)
+		return c.From.WhileAllowed(ctx, func(ctx context.Context) error { return c.follow(ctx, args, writes, until) })
 	case len(writes) == 0 && c.Output == cli.FormatTable:
 		_, _ = fmt.Fprintln(c.Err, "no writes")
 		return nil

@@ -26,6 +26,10 @@ type obstacles struct {
 	pending, blocked []*undo.Step
 	unread           []*undo.KeyHistory
 	isInsideHelm     bool
+	// refused need an administrator, and incomplete would lack their dependents of the closed types.
+	refused    []*undo.Step
+	incomplete []*undo.KeyHistory
+	closed     []undo.Target
 	// access and status have the steps with these questions.
 	access, status []*undo.Step
 	// isRisky says that a workload needs an object that the answer skips, such as a lost Secret.
@@ -45,6 +49,15 @@ func questionsOf(w *work) (o obstacles) {
 	return o
 }
 
+// addRights adds the obstacles that an administrator would not meet.
+func (o *obstacles) addRights(w *work) {
+	o.refused = w.ForAdministrator()
+	o.incomplete = w.Incomplete
+	o.closed = w.ClosedTypes
+}
+
+func (o *obstacles) lacksRights() bool { return len(o.refused)+len(o.incomplete) > 0 }
+
 // obstaclesOf needs the steps while they are still open.
 func (c *command) obstaclesOf(w *work) obstacles {
 	o := questionsOf(w)
@@ -53,12 +66,13 @@ func (c *command) obstaclesOf(w *work) obstacles {
 	}
 	o.pending = w.Pending()
 	o.unread = w.Unread
+	o.addRights(w)
 	o.isInsideHelm = w.BeforeHelm != ""
 	isBlocked := w.IsBlocked()
 	for _, s := range w.Steps {
 		// An answer to a question should not end in a failure that is known already.
 		needsAnswer := isBlocked || (!s.IsOpen() && len(o.access)+len(o.status) > 0)
-		hasOtherReason := s.Pending != nil || o.isInsideHelm || slices.Contains(w.Unread, s.KeyHistory)
+		hasOtherReason := s.Pending != nil || s.NeedsAdministrator || o.isInsideHelm || slices.Contains(w.Unread, s.KeyHistory)
 		if s.Trouble && needsAnswer && !hasOtherReason {
 			o.blocked = append(o.blocked, s)
 		}
@@ -83,6 +97,11 @@ func (o *obstacles) reasons(w *work) (all []reason) {
 		"Follow the advice above, and run the command again. To write the other objects anyway, pass "+
 			strings.Join(undo.TargetsFlag("exclude", namesOfAll(o.unread)), " ")+" or --partial. However, "+
 			"a workload may then lack its Secret, and a Kubernetes operator may replace a missing Secret with a new one")
+	add(len(o.refused) > 0, "only an administrator can restore "+whereAll(historiesOf(o.refused)),
+		"Send the command above to an administrator. To write the other objects anyway, pass "+
+			strings.Join(undo.TargetsFlag("exclude", namesOfAll(historiesOf(o.refused))), " ")+". However, other objects may depend on those")
+	add(len(o.incomplete) > 0, whereAll(o.incomplete)+" owned objects of a type that you may not read ("+typesOf(o.closed)+")",
+		"Follow the advice above. To restore the other objects without that type, pass "+strings.Join(undo.TargetsFlag("exclude", o.closed), " "))
 	add(o.isInsideHelm, "the point in time is in the middle of a Helm operation",
 		fmt.Sprintf(`To preview the plan for the revision before that operation, run "%s"`, w.BeforeHelm))
 	add(len(o.blocked) > 0, count(len(o.blocked), "step", "steps")+" can't be done",
@@ -98,6 +117,9 @@ func (o *obstacles) reasons(w *work) (all []reason) {
 // explainStop prints the commands that answer some obstacles, and returns the error that names them.
 func (c *command) explainStop(w *work, outcome string, o obstacles) error {
 	reasons := o.reasons(w)
+	if o.lacksRights() {
+		c.tellAdministrator(w)
+	}
 	if len(reasons) > 1 || w.HasQuestions() {
 		c.tellAnswers(w, &o)
 	}
@@ -114,7 +136,7 @@ func (c *command) explainStop(w *work, outcome string, o obstacles) error {
 
 // tellAnswers prints the typed command with the flags that remove all obstacles, once for each choice.
 func (c *command) tellAnswers(w *work, o *obstacles) {
-	skipped := slices.Concat(o.unread, historiesOf(o.blocked))
+	skipped := slices.Concat(o.unread, historiesOf(o.blocked), historiesOf(o.refused))
 	access := namesOfAll(historiesOf(o.access))
 	var types []undo.Target
 	for _, s := range o.status {
@@ -126,13 +148,16 @@ func (c *command) tellAnswers(w *work, o *obstacles) {
 	if len(skipped) > 0 {
 		say(c.Err, "Each command below skips %s, even if other steps depend on that.", whereAll(skipped))
 	}
+	if len(o.closed) > 0 {
+		say(c.Err, "Each command below leaves out the objects of the type %s.", typesOf(o.closed))
+	}
 	if o.isRisky && c.apply {
 		say(c.Err, "A workload in the plan needs a skipped object, so each command only previews its plan.")
 	}
 	c.tellNamesakes(w, slices.Concat(skipped, historiesOf(o.access)))
 	tell := func(heading string, previews bool, answers ...[]string) {
 		typed := c.typedAgain(w, o, previews || o.isRisky)
-		words := slices.Concat([]string{typed}, undo.TargetsFlag("exclude", namesOfAll(skipped)), slices.Concat(answers...))
+		words := slices.Concat([]string{typed}, undo.TargetsFlag("exclude", append(namesOfAll(skipped), o.closed...)), slices.Concat(answers...))
 		say(c.Err, "%s", heading)
 		say(c.Err, "    %s", strings.Join(words, " "))
 	}
@@ -209,4 +234,13 @@ func whereAll(objects []*undo.KeyHistory) string {
 		names = append(names, h.Where())
 	}
 	return undo.Few(names)
+}
+
+func typesOf(targets []undo.Target) string {
+	var names []string
+	for _, t := range targets {
+		names = append(names, t.Resource)
+	}
+	slices.Sort(names)
+	return undo.Few(slices.Compact(names))
 }

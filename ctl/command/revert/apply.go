@@ -4,6 +4,7 @@
 package revert
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,12 +15,12 @@ import (
 	"github.com/jonboulle/clockwork"
 	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"keelson.io/keelson/ctl/cli"
-	"keelson.io/keelson/ctl/history"
 	"keelson.io/keelson/ctl/kube"
 	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/undo"
@@ -32,36 +33,45 @@ const inFlight = 16
 // conflicts is the pace of a write that a controller's write has overtaken.
 var conflicts = wait.Backoff{Steps: 8, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.5}
 
-// giveRights is the advice if RBAC refuses a request. The mistake may have deleted the binding of the administrators.
-const giveRights = "Pass a --kubeconfig with more permissions, such as /etc/kubernetes/super-admin.conf on kubeadm's first control " +
-	"plane node, which bypasses RBAC"
+// adviseOnRights is the advice if RBAC refuses a request. The mistake may have deleted the binding of the
+// administrators.
+func adviseOnRights(scope *undo.Scope) string {
+	if scope.IsConfined {
+		return "Ask an administrator"
+	}
+	return "Pass a --kubeconfig with more permissions, such as /etc/kubernetes/super-admin.conf on kubeadm's first control " +
+		"plane node, which bypasses RBAC"
+}
 
 // connect reaches the cluster, and refuses one that does not run on this store. Operators have many contexts.
-func (o *options) connect(ctx context.Context, r *history.Reader, scope *undo.Scope) (*applier, error) {
+func (o *options) connect(ctx context.Context, p *planInput) (*applier, error) {
+	r := p.Reader
 	client, err := o.kube.Connect(r.Warn)
 	if err != nil {
 		return nil, err
 	}
-	system, err := client.Find(ctx, schema.GroupVersionKind{Version: "v1", Kind: "Namespace"}, "", "kube-system")
+	name := cmp.Or(p.confinedTo(), metav1.NamespaceSystem)
+	namespace, err := client.Find(ctx, schema.GroupVersionKind{Version: "v1", Kind: "Namespace"}, "", name)
 	isForbidden := apierrors.IsForbidden(err)
 	if err != nil && !isForbidden {
 		return nil, err
 	}
 	if !o.otherCluster {
 		if isForbidden {
-			return nil, fmt.Errorf("can't read the namespace kube-system to check that the cluster runs on this store: %w. %s. "+
-				"If you already have write permission for the objects, you can skip the check with --other-cluster", err, giveRights)
+			return nil, fmt.Errorf("can't read the namespace %s to check that the cluster runs on this store: %w. %s. "+
+				"If you already have write permission for the objects, you can skip the check with --other-cluster",
+				name, err, adviseOnRights(&p.scope))
 		}
-		switch uid, err := clusterOf(ctx, r); {
+		switch uid, err := clusterOf(ctx, r, name); {
 		case err != nil:
 			return nil, err
 		case uid == "":
-			return nil, fmt.Errorf("the store has no namespace kube-system, so keelsonctl can't check that the Kubernetes cluster at "+
+			return nil, fmt.Errorf("the store has no namespace %s, so keelsonctl can't check that the Kubernetes cluster at "+
 				"%s runs on this store. Check --prefix and that you are reading the right member or snapshot, "+
-				"or skip the check with --other-cluster", client.Server)
-		case uid != undo.Text(system, "metadata", "uid"):
-			return nil, fmt.Errorf("the Kubernetes cluster at %s does not run on this store (its namespace kube-system has a different "+
-				"UID). Select the right cluster with --context or --kubeconfig, or pass --other-cluster if this is intended", client.Server)
+				"or skip the check with --other-cluster", name, client.Server)
+		case uid != undo.Text(namespace, "metadata", "uid"):
+			return nil, fmt.Errorf("the Kubernetes cluster at %s does not run on this store (its namespace %s has a different "+
+				"UID). Select the right cluster with --context or --kubeconfig, or pass --other-cluster if this is intended", client.Server, name)
 		}
 	}
 	newer, err := client.Newer(ctx)
@@ -69,7 +79,8 @@ func (o *options) connect(ctx context.Context, r *history.Reader, scope *undo.Sc
 		r.Warn("kube-apiserver is newer than keelsonctl, so the newest fields of built-in objects are not restored. Upgrade keelsonctl")
 	}
 	return &applier{
-		Client: client, env: r.Env, scope: scope, wait: o.wait, newer: newer, readsOwnStore: r.From.Runs() && !o.otherCluster, changedCRDs: map[string]bool{},
+		Client: client, env: r.Env, scope: &p.scope, objects: &p.objects, wait: o.wait, newer: newer,
+		readsOwnStore: r.From.Runs() && !o.otherCluster, changedCRDs: map[string]bool{},
 	}, err
 }
 
@@ -78,7 +89,9 @@ type applier struct {
 	*kube.Client
 	env   *cli.Env
 	scope *undo.Scope
-	wait  time.Duration
+	// objects are those of the plan.
+	objects *undo.Objects
+	wait    time.Duration
 	// readsOwnStore says that the source has the present of this cluster.
 	readsOwnStore bool
 	// newer says that the server's objects may have fields that the decoded versions lack.
@@ -174,7 +187,7 @@ func (a *applier) round(ctx context.Context, tasks []task, last bool) (again []t
 			case !last && isTransient(err):
 				again = append(again, t)
 			default:
-				t.Fail(explain(err))
+				t.Fail(a.explain(err))
 			}
 			if fresh && !t.IsOpen() {
 				a.progress.Add(1)
@@ -193,12 +206,12 @@ func isTransient(err error) bool {
 }
 
 // explain returns an error as the reason in a report.
-func explain(err error) string {
+func (a *applier) explain(err error) string {
 	if apierrors.IsInvalid(err) {
 		return "kube-apiserver rejects it: " + err.Error()
 	}
-	if apierrors.IsForbidden(err) && strings.Contains(strings.ToLower(err.Error()), `is forbidden: user "`) {
-		return err.Error() + ". " + giveRights
+	if isRefusedByRBAC(err) {
+		return err.Error() + ". " + adviseOnRights(a.scope)
 	}
 	if strings.Contains(err.Error(), "failed calling webhook") {
 		return err.Error() + ". Fix or revert the server of this webhook first"

@@ -77,7 +77,7 @@ func (a *applier) checkAgain(ctx context.Context, plan *undo.Plan, dryRuns []*dr
 
 // dryRun tries some steps. filter gets each error, and returns the one that counts.
 func (a *applier) dryRun(ctx context.Context, plan *undo.Plan, steps []*undo.Step, filter func(*dryRunStep, error) error) []*dryRunStep {
-	dry := &applier{Client: a.ForDryRun(), env: a.env, scope: a.scope, wait: a.wait, newer: a.newer, changedCRDs: a.changedCRDs}
+	dry := &applier{Client: a.ForDryRun(), env: a.env, scope: a.scope, objects: a.objects, wait: a.wait, newer: a.newer, changedCRDs: a.changedCRDs}
 	creator := newCreator(dry, plan)
 	dryRuns := make([]*dryRunStep, len(steps))
 	tasks := make([]task, len(steps))
@@ -89,7 +89,10 @@ func (a *applier) dryRun(ctx context.Context, plan *undo.Plan, steps []*undo.Ste
 			if d.Action == undo.Create {
 				write = creator.create
 			}
-			if err := write(ctx, &d.Step); err != nil {
+			switch err := write(ctx, &d.Step); {
+			case a.scope.IsConfined && isRefusedByRBAC(err):
+				d.NeedAdministrator(err.Error())
+			case err != nil:
 				return filter(d, err)
 			}
 			return nil
@@ -100,7 +103,7 @@ func (a *applier) dryRun(ctx context.Context, plan *undo.Plan, steps []*undo.Ste
 	dry.end()
 	for _, d := range dryRuns {
 		d.isAltered = len(dry.alteredIn(&d.Step)) > 0
-		if d.Result == undo.Failed {
+		if d.Result == undo.Failed || d.NeedsAdministrator {
 			d.step.Outcome = d.Outcome
 		}
 	}

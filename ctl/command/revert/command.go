@@ -75,6 +75,9 @@ type work struct {
 	cluster *applier
 	// isUnreachable says that the plan is only made for its advice.
 	isUnreachable bool
+	// args and point are as the user has typed them.
+	args  []string
+	point point
 	// incomplete says that the history and the backups may lack objects.
 	incomplete error
 }
@@ -85,8 +88,16 @@ func (c *command) makePlan(ctx context.Context, args []string, since point, scop
 	if err := c.From.CopyEtcd(ctx, c.Prefix); err != nil {
 		return nil, err
 	}
-	w = &work{planInput: newPlanInput(c.Reader, c.contents)}
+	w = &work{planInput: newPlanInput(c.Reader, c.contents), args: args, point: since}
 	w.objects.Backups.Otherwise = c.From.EtcdAdvice()
+	w.objects.SecretsAreClosed = c.From.Access.ClosedSecrets != ""
+	scope.IsConfined = c.From.Access.IsConfined
+	if scope.IsConfined {
+		w.objects.Backups.Otherwise = "ask an administrator, who may have backups"
+	}
+	if scope.IsConfined && c.Namespace == "" {
+		return nil, errNeedsNamespace
+	}
 	if w.since, err = versions.ParseMoment(since.flag, since.text, versions.Moment{}); err != nil {
 		return nil, err
 	}
@@ -96,15 +107,15 @@ func (c *command) makePlan(ctx context.Context, args []string, since point, scop
 	scope.HasPoint = since.text != ""
 	w.scope = scope
 	if c.applies() {
-		w.cluster, err = c.connect(ctx, c.Reader, &w.scope)
+		w.cluster, err = c.connect(ctx, w.planInput)
 	}
 	w.scope.Commands = c.commands() // which has the kubeconfig by now
 	if err == nil {
 		err = c.read(ctx, w, &c.options, args, since)
-		c.adviseNode(w, args, since, err)
+		c.adviseNode(w, err)
 		return w, err
 	}
-	c.adviseNode(w, args, since, err)
+	c.adviseNode(w, err)
 	// The Secrets do not wait until the user has found the right kubeconfig. The backups are not needed to say so.
 	w.cluster = nil
 	w.isUnreachable = true
@@ -155,6 +166,7 @@ func (c *command) read(ctx context.Context, w *work, backupFlags *options, args 
 		return err
 	}
 	w.Plan = undo.Make(&w.objects, w.scope)
+	c.From.Stay()
 	c.rescueContent(ctx, w)
 	return nil
 }
@@ -166,10 +178,13 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 	}
 	c.tellWhatToSave(w)
 	// A plan that only creates goes on whatever fails, so it needs no dry run first.
-	mustCheck := w.Changes() && !c.partial && len(w.Pending()) == 0
+	mayStop := !c.partial && len(w.Pending()) == 0
+	mustCheck := w.Changes() && mayStop
 	var dryRuns []*dryRunStep
 	if mustCheck || c.kube.DryRun() {
 		dryRuns = w.cluster.check(ctx, w.Plan)
+	} else if w.scope.IsConfined && mayStop {
+		w.cluster.checkRights(ctx, w.Plan)
 	}
 	stops := c.stops(w)
 	obstacles := c.obstaclesOf(w)

@@ -75,8 +75,10 @@ func (c *creator) create(ctx context.Context, s *undo.Step) error {
 		live, err = c.createOrGet(ctx, s, r, old)
 	}
 	switch {
-	case err != nil || c.DryRun():
+	case err != nil:
 		return err
+	case c.DryRun():
+		return c.checkStatusRight(ctx, s, r, old)
 	case s.Is(undo.CRDs):
 		if err := c.awaitCRD(ctx, live); err != nil {
 			return err

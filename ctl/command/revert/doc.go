@@ -10,6 +10,7 @@
 //  1. Read. input.go holds the versions of objects. past.go reads those that the plan needs (with query.go and
 //     links.go), and fallback.go adds what only backups have. present.go adds related objects of the present (with
 //     pending.go). crowded.go ends the command if it needs a resource that has lost its versions before the others.
+//     confined.go keeps the reads of a namespace's owner inside that namespace.
 //  2. Plan, by a pure function.
 //  3. Stop at known trouble. stop.go waits for pending deletions, and says what to do (with answers.go). check.go
 //     asks kube-apiserver for a dry run of each step.

@@ -33,7 +33,7 @@ var errEnough = errors.New("enough keys were found")
 // warningOfElsewhere returns a line if the namespaces that a command covers have lost objects where it has not looked.
 func (p *planInput) warningOfElsewhere(ctx context.Context, steps []*undo.Step) string {
 	namespaces, since := p.wholeNamespaces(steps)
-	if len(namespaces) == 0 {
+	if len(namespaces) == 0 || p.scope.IsConfined { // such a user was told that the command covers only some types
 		return ""
 	}
 	q := versions.Query{Since: since, Until: p.until, Changed: since != versions.Newest, Withheld: true, Detail: versions.NoValue}

@@ -106,13 +106,17 @@ func (f *fallback) askSettings(ctx context.Context) {
 
 // systemAt returns the namespace kube-system, whose UID tells clusters of Kubernetes apart. Its Key is empty if there
 // is none.
-func systemAt(ctx context.Context, from versions.Source, prefix string, at versions.Moment) (system versions.Version, err error) {
-	s := versions.Selection{Prefix: prefix, Resource: &manifest.Namespaces.Resource, Name: "kube-system"}
+func systemAt(ctx context.Context, from versions.Source, prefix string, at versions.Moment) (versions.Version, error) {
+	return namespaceAt(ctx, from, prefix, "kube-system", at)
+}
+
+func namespaceAt(ctx context.Context, from versions.Source, prefix, name string, at versions.Moment) (found versions.Version, err error) {
+	s := versions.Selection{Prefix: prefix, Resource: &manifest.Namespaces.Resource, Name: name, Facts: true}
 	_, err = from.Read(ctx, versions.Query{Selection: s, Since: at, Until: at}, func(v versions.Version) error {
-		system = v
+		found = v
 		return nil
 	})
-	return system, err
+	return found, err
 }
 
 // uidOf returns the UID of what systemAt has returned, or "" if that is nothing.
@@ -127,9 +131,9 @@ func uidOf(r *history.Reader, system versions.Version) (string, error) {
 	return string(o.UID), nil
 }
 
-// clusterOf returns the UID of the namespace kube-system, or "" if the source has none.
-func clusterOf(ctx context.Context, r *history.Reader) (string, error) {
-	system, err := systemAt(ctx, r.Source, r.Prefix, versions.Newest)
+// clusterOf returns the UID of a namespace that identifies the cluster, or "" if the source has none.
+func clusterOf(ctx context.Context, r *history.Reader, namespace string) (string, error) {
+	system, err := namespaceAt(ctx, r.Source, r.Prefix, namespace, versions.Newest)
 	if err != nil {
 		return "", err
 	}
@@ -420,7 +424,7 @@ func (p *planInput) withDeletedCRDs(ctx context.Context, all []registry.Resource
 	if p.From.IsBackup() || since == (versions.Moment{}) { // no backup is read then
 		return all, nil
 	}
-	res, err := p.searchCounting(ctx, p.builtin(undo.CRDs, ""), since)
+	res, err := p.searchCounting(ctx, p.facts(undo.CRDs), since)
 	if err != nil || res.filled == nil {
 		return all, err
 	}

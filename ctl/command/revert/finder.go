@@ -72,7 +72,7 @@ func (s *storeFinder) keyOf(t *manifest.Type, ref undo.Reference) registry.Key {
 
 // readAll adds those of some objects that exist to the related objects of the plan, and returns them. It reads once.
 func (s *storeFinder) readAll(ctx context.Context, refs []undo.Reference) ([]*undo.KeyHistory, error) {
-	all := versions.Selection{Prefix: s.Prefix}
+	all := versions.Selection{Prefix: s.Prefix, Facts: true}
 	for _, ref := range refs {
 		t := s.typeOf(ctx, ref.Kind)
 		if t == nil {
@@ -88,7 +88,13 @@ func (s *storeFinder) readAll(ctx context.Context, refs []undo.Reference) ([]*un
 	}
 	slices.Sort(all.Keys)
 	all.Keys = slices.Compact(all.Keys)
-	return s.readRelated(ctx, s.Source, versions.Query{Selection: all, Since: versions.Newest})
+	found, err := s.readRelated(ctx, s.Source, versions.Query{Selection: all, Since: versions.Newest})
+	for kind, t := range s.types {
+		if t != nil && slices.Contains(s.closed, registry.Resource{Group: t.Group, Plural: t.Plural}) {
+			s.objects.ClosedKinds[kind] = true
+		}
+	}
+	return found, err
 }
 
 // read adds an object to the related objects of the plan, and returns it. It is nil if it does not exist.
@@ -100,7 +106,9 @@ func (s *storeFinder) read(ctx context.Context, ref undo.Reference) (*undo.KeyHi
 	if t == nil {
 		return nil, ctx.Err()
 	}
-	h, err := s.readOne(ctx, ref.Kind, s.selectionOf(s.keyOf(t, ref)))
+	one := s.selectionOf(s.keyOf(t, ref))
+	one.Facts = true
+	h, err := s.readOne(ctx, ref.Kind, one)
 	if err == nil {
 		s.found[ref] = h
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"keelson.io/keelson/ctl/history"
 	"keelson.io/keelson/ctl/versions"
@@ -49,6 +50,8 @@ type planInput struct {
 	since, until versions.Moment
 
 	results map[queryKey]*queryResult
+	// closed has the resources in which the history service has not looked for related objects.
+	closed []registry.Resource
 	// gaps are the results that the history does not cover, and short the resources of which it keeps too little.
 	gaps  []*queryResult
 	short history.Short
@@ -69,7 +72,7 @@ type planInput struct {
 
 func newPlanInput(r *history.Reader, kept *contents) *planInput {
 	p := &planInput{Reader: r, contents: kept, results: map[queryKey]*queryResult{}, short: history.Short{}}
-	p.objects = undo.Objects{Histories: map[string]*undo.KeyHistory{}, Related: map[string]*undo.KeyHistory{}, Load: p.load, UnknownFields: p.unknownFields}
+	p.objects = undo.Objects{ClosedKinds: map[schema.GroupKind]bool{}, Histories: map[string]*undo.KeyHistory{}, Related: map[string]*undo.KeyHistory{}, Load: p.load, UnknownFields: p.unknownFields}
 	return p
 }
 
@@ -177,5 +180,5 @@ func (p *planInput) builtin(resource, namespace string) versions.Selection {
 // objectsOfCRD selects all objects of a CRD.
 func (p *planInput) objectsOfCRD(crd string) versions.Selection {
 	plural, group, _ := strings.Cut(crd, ".")
-	return versions.Selection{Prefix: p.Prefix, Resource: &registry.Resource{Group: group, Plural: plural}}
+	return versions.Selection{Prefix: p.Prefix, Resource: &registry.Resource{Group: group, Plural: plural}, Namespace: p.confinedTo()}
 }

@@ -28,7 +28,7 @@ var nodeFlags = []string{
 
 // adviseNode says what the plan lacks on this machine, if the node may have it. err is the error with which the
 // planning has ended, or nil.
-func (c *command) adviseNode(w *work, args []string, since point, err error) {
+func (c *command) adviseNode(w *work, err error) {
 	lacksKey := errors.Is(err, object.ErrEncrypted) || w.hasUndecrypted()
 	cannotReadBackups := w.objects.Backups.Err != nil || errors.Is(err, archive.ErrNoKey)
 	lacksBackups := cannotReadBackups || (w.wantedBackups && !w.objects.Backups.None)
@@ -44,7 +44,10 @@ func (c *command) adviseNode(w *work, args []string, since point, err error) {
 		lines = append(lines, "The plan needs encryption keys. On this machine, pass your own copy of them with --encryption-config. "+
 			"The plugin of a KMS can only be reached on a control plane node.")
 	}
-	command := c.commandForNode(w, args, since)
+	if cause := c.From.WhyNoService(); lacksKey && cause != nil {
+		lines = append(lines, fmt.Sprintf("The history service would decrypt for you, but %v.", cause))
+	}
+	command := c.portableCommand("keelsonctl", w)
 	if lacksKey || c.flags.Changed("encryption-config") {
 		command += " --encryption-config ENCRYPTION_CONFIG"
 		placeholders = append(placeholders, "Replace ENCRYPTION_CONFIG with the file of kube-apiserver's --encryption-provider-config.")
@@ -64,17 +67,17 @@ func (w *work) hasUndecrypted() bool {
 	return w.Plan != nil && len(w.Unread) > 0 && w.metEncrypted
 }
 
-// commandForNode returns the typed command as a dry run, without what depends on this machine: its files, its time zone
-// and the namespace of its context.
-func (c *command) commandForNode(w *work, args []string, since point) string {
-	words := []string{"keelsonctl undelete"}
+// portableCommand returns the typed command as a dry run, without what depends on this machine: its files, its time
+// zone and the namespace of its context.
+func (c *command) portableCommand(program string, w *work) string {
+	words := []string{program, "undelete"}
 	if c.reverts {
-		words = []string{"keelsonctl revert"}
+		words = []string{program, "revert"}
 	}
-	for _, arg := range args {
+	for _, arg := range w.args {
 		words = append(words, cmdline.Quote(arg))
 	}
-	words = slices.Concat(words, absolute(since.flag, w.since), absolute("until", w.until))
+	words = slices.Concat(words, absolute(w.point.flag, w.since), absolute("until", w.until))
 	if c.Namespace == "" {
 		words = append(words, "-A")
 	} else {

@@ -136,7 +136,10 @@ func (p *planInput) checkExcluded(ctx context.Context) error {
 			return err
 		}
 		found := false
-		s := versions.Selection{Prefix: p.Prefix, Resource: &references[0].Resource, Name: t.Name}
+		s := versions.Selection{Prefix: p.Prefix, Resource: &references[0].Resource, Name: t.Name, Facts: true}
+		if s.Resource.Namespaced {
+			s.Namespace = p.confinedTo()
+		}
 		q := versions.Query{Selection: s, Since: p.since, Withheld: true, Detail: versions.NoValue}
 		_, err = p.Source.Read(ctx, q, func(versions.Version) error {
 			found = true

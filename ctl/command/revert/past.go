@@ -36,6 +36,9 @@ func (p *planInput) readChanges(ctx context.Context, args []string, since point)
 		if err != nil {
 			return err
 		}
+		if err := history.CheckCreated(s.Namespace, res.Period); err != nil {
+			return fmt.Errorf("can't revert with --%s %s: %w", since.flag, since.text, err)
+		}
 		if p.scope.Manager != "" && res.GapUntil != 0 {
 			return fmt.Errorf("--by needs a record of every write after the --since time, "+
 				"but writes between revisions %d and %d are missing from both the history and the backups. "+
@@ -107,7 +110,7 @@ func (p *planInput) readDeletions(ctx context.Context) ([]undo.MissingContent, e
 		return nil, err
 	}
 	if needs.Volumes && !p.scope.Manifests {
-		return needs.Missing, p.readNeeded(ctx, p.builtin(undo.PVs, ""))
+		return needs.Missing, p.readNeeded(ctx, p.facts(undo.PVs))
 	}
 	return needs.Missing, nil
 }
@@ -209,7 +212,7 @@ func (p *planInput) readContainers(ctx context.Context) error {
 		if len(names) == 0 {
 			continue
 		}
-		s := p.builtin(resource, "")
+		s := p.facts(resource)
 		for _, name := range slices.Sorted(maps.Keys(names)) {
 			s.Keys = append(s.Keys, registry.Key{Prefix: p.Prefix, Group: s.Resource.Group, Resource: s.Resource.Plural, Name: name}.String())
 		}
@@ -241,7 +244,7 @@ func (p *planInput) searchArea(ctx context.Context, area undo.Area) ([]*queryRes
 		since.Revision = area.After
 	}
 	if area.Resource == "" {
-		return p.searchNamespace(ctx, area.Namespace, since)
+		return p.searchNamespace(ctx, p.within(area.Namespace), since)
 	}
 	res, err := p.searchCounting(ctx, p.objectsOfCRD(area.Resource), since)
 	if err != nil {

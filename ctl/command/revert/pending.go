@@ -69,7 +69,7 @@ func (p *planInput) readPending(ctx context.Context, incident *undo.Version) err
 		case !h.IsPending():
 		case h.Is(undo.Namespaces):
 			err = p.readPendingInNamespace(ctx, h.Object.Name)
-		case h.Is(undo.CRDs):
+		case h.Is(undo.CRDs) && !p.scope.IsConfined: // whose plan can't restore the CRD anyway
 			err = p.readPendingOf(ctx, p.objectsOfCRD(h.Object.Name), versions.Newest)
 		}
 		if err != nil {
@@ -104,7 +104,7 @@ func (p *planInput) readPendingSince(ctx context.Context, incident *undo.Version
 	if err != nil {
 		return err
 	}
-	s := versions.Selection{Prefix: p.Prefix, Group: slices.DeleteFunc(resources, func(r registry.Resource) bool {
+	s := versions.Selection{Prefix: p.Prefix, Namespace: p.confinedTo(), Group: slices.DeleteFunc(resources, func(r registry.Resource) bool {
 		isContainer := r == manifest.Namespaces.Resource || r == manifest.Definitions.Resource
 		return !isContainer && nature.OfResource(r.Group, r.Plural) != nature.Custom
 	})}
@@ -146,7 +146,7 @@ func (p *planInput) readDependents(ctx context.Context) error {
 		return slices.ContainsFunc(l.owners, func(uid types.UID) bool { return owners[uid] })
 	}
 	for namespace := range namespaces {
-		s, err := p.allIn(ctx, namespace)
+		s, err := p.allIn(ctx, p.within(namespace))
 		if err != nil {
 			return err
 		}

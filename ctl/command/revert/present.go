@@ -4,18 +4,17 @@
 package revert
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"keelson.io/keelson/ctl/kube"
 	"keelson.io/keelson/ctl/versions"
-	"keelson.io/keelson/registry"
 	"keelson.io/keelson/undo"
 )
 
@@ -38,15 +37,16 @@ func (p *planInput) readPresent(ctx context.Context, cluster *applier) error {
 		return nil
 	}
 	if needs.Disks {
-		if err := now.readDisks(ctx); err != nil {
+		err := now.readDisks(ctx)
+		p.objects.DisksAreClosed = p.scope.IsConfined && errors.Is(err, rpctypes.ErrPermissionDenied)
+		if err != nil && !p.objects.DisksAreClosed {
 			return fmt.Errorf("nothing was changed, because keelsonctl can't check whether the plan would delete the data of a PVC: %w",
 				err)
 		}
 	}
 	p.objects.Unreadable = map[undo.Area]bool{}
 	for area := range needs.Areas {
-		plural, group, _ := strings.Cut(area.Resource, ".")
-		q := versions.Query{Selection: p.selectionOf(registry.Key{Group: group, Resource: plural, Namespace: area.Namespace}), Since: versions.Newest}
+		q := versions.Query{Selection: p.selectionOfArea(area), Since: versions.Newest}
 		if _, err := p.readRelated(ctx, p.Source, q); errors.Is(err, rpctypes.ErrPermissionDenied) {
 			p.notes = append(p.notes, fmt.Sprintf("can't check the existing %s: %v", area.Resource, err))
 			p.objects.Unreadable[area] = true
@@ -55,6 +55,9 @@ func (p *planInput) readPresent(ctx context.Context, cluster *applier) error {
 		}
 	}
 	if _, err := now.readAll(ctx, needs.Objects); err != nil {
+		return err
+	}
+	if err := p.readHidden(ctx, needs); err != nil {
 		return err
 	}
 	err := p.readPending(ctx, needs.Incident)
@@ -87,6 +90,7 @@ func (p *planInput) readRelated(ctx context.Context, from versions.Source, q ver
 	if err != nil {
 		return nil, err
 	}
+	p.closed = append(p.closed, period.Closed...)
 	for h := range found {
 		if q.Since == p.since {
 			h.Then = period.Since
@@ -131,7 +135,7 @@ func (s *storeFinder) readDisks(ctx context.Context) error {
 	if s.scope.Reverts { // which asks which PVCs are new
 		since = s.since
 	}
-	namespace := s.onlyNamespace()
+	namespace := cmp.Or(s.confinedTo(), s.onlyNamespace())
 	pvcs, err := s.readRelated(ctx, s.Source, versions.Query{Selection: s.builtin(undo.PVCs, namespace), Since: since})
 	if err != nil {
 		return err

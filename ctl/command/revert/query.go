@@ -26,10 +26,11 @@ type queryKey struct {
 	group, keys     string
 	namespace, name string
 	since           versions.Moment
+	facts           bool
 }
 
 func keyOf(s versions.Selection, since versions.Moment) queryKey {
-	id := queryKey{group: fmt.Sprint(s.Group), keys: fmt.Sprint(s.Keys), namespace: s.Namespace, name: s.Name, since: since}
+	id := queryKey{group: fmt.Sprint(s.Group), keys: fmt.Sprint(s.Keys), namespace: s.Namespace, name: s.Name, since: since, facts: s.Facts}
 	if s.Resource != nil {
 		id.resource = *s.Resource
 	}

@@ -17,7 +17,7 @@ import (
 // controller overwrites a status that it has not seen yet. So the observed generation is reset, too: if the controller
 // sets that and keeps the revision, it has seen it.
 func (c *creator) resumeRollout(ctx context.Context, s *undo.Step, r kube.Resource, old *unstructured.Unstructured) error {
-	if partition, _, _ := unstructured.NestedInt64(old.Object, "spec", "updateStrategy", "rollingUpdate", "partition"); partition == 0 {
+	if !hasPartition(old) {
 		return nil
 	}
 	revision := undo.Text(old, "status", "currentRevision")
@@ -40,4 +40,9 @@ func (c *creator) resumeRollout(ctx context.Context, s *undo.Step, r kube.Resour
 		}
 	}
 	return nil // a controller that starts later finds the revision
+}
+
+func hasPartition(set *unstructured.Unstructured) bool {
+	partition, _, _ := unstructured.NestedInt64(set.Object, "spec", "updateStrategy", "rollingUpdate", "partition")
+	return partition != 0
 }

@@ -81,6 +81,9 @@ func (c *command) tellWhatToSave(w *work) {
 			"  If a later run can't find that content, pass --fallback "+rescueDirectory+
 				". Delete that directory afterwards, because it contains the whole store.")
 	}
+	if len(reasons) > 0 && w.scope.IsConfined {
+		reasons = append(reasons, "  That command needs an administrator, so ask one now.")
+	}
 	isNew := slices.ContainsFunc(reasons, func(reason string) bool { return !c.told[reason] })
 	if !isNew {
 		return

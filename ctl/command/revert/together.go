@@ -120,7 +120,7 @@ func (p *planInput) hintOnOthers(ctx context.Context, steps, planned []*undo.Ste
 		return ""
 	}
 	q := versions.Query{
-		Selection: versions.Selection{Prefix: p.Prefix, Except: records()}, Changed: true, Withheld: true,
+		Selection: versions.Selection{Prefix: p.Prefix, Namespace: p.confinedTo(), Except: records()}, Changed: true, Withheld: true,
 		Since: versions.Moment{Time: n.first.Add(-nearRelated)}, Until: versions.Moment{Time: n.last.Add(nearRelated)},
 	}
 	if _, err := source.PeriodAt(ctx, p.Source, q, q.Until); err != nil { // a file may end before that time

@@ -167,7 +167,10 @@ func (u *undelete) print(ctx context.Context, w *work) error {
 	}
 	obstacles := questionsOf(w)
 	obstacles.isInsideHelm = w.BeforeHelm != "" && !u.partial
-	if obstacles.isInsideHelm || w.HasQuestions() {
+	if !u.partial {
+		obstacles.addRights(w)
+	}
+	if obstacles.isInsideHelm || obstacles.lacksRights() || w.HasQuestions() {
 		for _, s := range w.Steps {
 			if s.Trouble || s.Question != "" {
 				say(u.Err, "%s: %s", s.Where(), s.Reason)

@@ -37,6 +37,8 @@ func (c *creator) reserveVolume(ctx context.Context, s *undo.Step, old, o *unstr
 	switch bound := undo.Text(pvc, "spec", "volumeName"); {
 	case needsNoVolume, hasVolume:
 		return nil
+	case volume == nil && c.scope.IsConfined && !undo.WasBound(old): // the user learns nothing of such a PV
+		return nil
 	case bound != "" && bound != name: // the read-back says so
 		return nil
 	case isGone && c.wantedPVs[name]:

@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -28,8 +27,6 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/rest"
-
-	"keelson.io/keelson/internal/pemfile"
 )
 
 // The permission to read the past is the verb get on these resources, which exist only in RBAC rules.
@@ -39,7 +36,14 @@ const (
 	pastResource = "past"
 	// clusterPastResource also opens the namespaces that were deleted. It counts only for the whole cluster.
 	clusterPastResource = "clusterpast"
+	// pastSecretsResource also opens Secrets, if the command has --serve-secrets.
+	pastSecretsResource = "pastsecrets"
 )
+
+// roles are the ClusterRoles of the manifests that grant those resources.
+var roles = map[string]string{
+	pastResource: "keelson-past", clusterPastResource: "keelson-past-cluster", pastSecretsResource: "keelson-past-secrets",
+}
 
 // apiServerTimeout is how long kube-apiserver has for an answer.
 const apiServerTimeout = 10 * time.Second
@@ -53,15 +57,13 @@ type delegatedAuth struct {
 	authz      authorizer.Authorizer
 	namespaces metadata.ResourceInterface
 	log        *slog.Logger
+
+	servesSecrets bool
 }
 
 // openDelegated gives a server a delegatedAuth. It refuses a cluster that does not run on the source.
 func (c *command) openDelegated(ctx context.Context, s *server, address *net.TCPAddr, first instant) (*tls.Config, error) {
 	s.log = slog.New(slog.NewTextHandler(c.Err, nil))
-	certificate, err := reloadingCertificate(c.certFile, c.keyFile, s.log)
-	if err != nil {
-		return nil, err
-	}
 	config, err := c.cluster.Config(c.Warn)
 	if err != nil {
 		return nil, err
@@ -85,29 +87,18 @@ func (c *command) openDelegated(ctx context.Context, s *server, address *net.TCP
 		return nil, fmt.Errorf("kube-apiserver at %s belongs to another cluster (its namespace kube-system differs from the one in the "+
 			"data being served). Pass --kubeconfig for the cluster that this data comes from", config.Host)
 	}
+	certificate, err := c.certificates(ctx, config, s.log)
+	if err != nil {
+		return nil, err
+	}
+	auth.servesSecrets = c.serveSecrets
+	if s.history, err = openHistoryService(ctx, c.Reader, auth); err != nil {
+		return nil, err
+	}
 	s.auth = auth
 	s.log.Info("serving", "address", address.String(), "moment", s.describe(first), "apiserver", config.Host)
 	// The authenticator verifies a client's certificate.
 	return &tls.Config{GetCertificate: certificate, ClientAuth: tls.RequestClientCert, MinVersion: tls.VersionTLS12}, nil
-}
-
-// reloadingCertificate reads a certificate for each connection, so that a new one needs no restart.
-func reloadingCertificate(certFile, keyFile string, log *slog.Logger) (func(*tls.ClientHelloInfo) (*tls.Certificate, error), error) {
-	first, err := pemfile.ReadKeyPair(certFile, keyFile)
-	if err != nil {
-		return nil, fmt.Errorf("--tls-cert-file and --tls-private-key-file: %w", err)
-	}
-	var usable atomic.Pointer[tls.Certificate]
-	usable.Store(&first)
-	return func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-		pair, err := pemfile.ReadKeyPair(certFile, keyFile)
-		if err != nil {
-			log.Warn("can't reload the serving certificate, so the last usable certificate stays in use", "error", err)
-		} else {
-			usable.Store(&pair)
-		}
-		return usable.Load(), nil
-	}, nil
 }
 
 // newDelegatedAuth returns a delegatedAuth, which watches the cluster's client CA until ctx ends.
@@ -126,8 +117,9 @@ func newDelegatedAuth(ctx context.Context, config *rest.Config, log *slog.Logger
 	if err != nil {
 		return nil, err
 	}
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return reviewTransport{next} })
-	reviews, err := kubernetes.NewForConfig(config)
+	forReviews := rest.CopyConfig(config)
+	forReviews.Wrap(func(next http.RoundTripper) http.RoundTripper { return reviewTransport{next} })
+	reviews, err := kubernetes.NewForConfig(forReviews)
 	if err != nil {
 		return nil, err
 	}
@@ -221,17 +213,35 @@ func (d *delegatedAuth) may(ctx context.Context, a authorizer.AttributesRecord) 
 }
 
 func (d *delegatedAuth) authorize(ctx context.Context, a authorizer.AttributesRecord) error {
-	needed := []authorizer.AttributesRecord{a}
-	if a.ResourceRequest {
-		if a.APIGroup == "" && a.Resource == "secrets" {
-			return refusal(http.StatusForbidden, "this server never serves past versions of Secrets. Ask an administrator if you need them")
-		}
-		needed = append(needed, pastAttributes(a.User, pastResource, a.Namespace))
-	}
-	for _, one := range needed {
+	return d.authorizeBy(a, func(one authorizer.AttributesRecord) (bool, error) {
 		allowed, err := d.may(ctx, one)
 		if err != nil {
-			return d.unanswered(err)
+			return false, d.unanswered(err)
+		}
+		return allowed, nil
+	})
+}
+
+var errNoSecrets = refusal(http.StatusForbidden, "this server runs without --serve-secrets, so it serves no past versions of Secrets. "+
+	"Ask an administrator if you need them")
+
+// authorizeBy is the one rule for kubectl and for the plugin: a user needs the right at present, and the roles for the
+// past.
+func (d *delegatedAuth) authorizeBy(a authorizer.AttributesRecord, may func(authorizer.AttributesRecord) (bool, error)) error {
+	needed := []authorizer.AttributesRecord{a}
+	if a.ResourceRequest {
+		needed = append(needed, pastAttributes(a.User, pastResource, a.Namespace))
+	}
+	if a.ResourceRequest && a.APIGroup == "" && a.Resource == "secrets" {
+		if !d.servesSecrets {
+			return errNoSecrets
+		}
+		needed = append(needed, pastAttributes(a.User, pastSecretsResource, a.Namespace))
+	}
+	for _, one := range needed {
+		allowed, err := may(one)
+		if err != nil {
+			return err
 		}
 		if !allowed {
 			return forbidden(one)
@@ -252,8 +262,8 @@ func forbidden(a authorizer.AttributesRecord) error {
 		what += fmt.Sprintf(" in the namespace %q", a.Namespace)
 	}
 	if a.APIGroup == historyGroup {
-		return refusal(http.StatusForbidden, "User %q cannot %s. Ask an administrator for the ClusterRole keelson-past",
-			a.User.GetName(), what)
+		return refusal(http.StatusForbidden, "User %q cannot %s. Ask an administrator for the ClusterRole %s",
+			a.User.GetName(), what, roles[a.Resource])
 	}
 	return refusal(http.StatusForbidden, "User %q cannot %s", a.User.GetName(), what)
 }

@@ -2,6 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package serve is the command serve: a read-only Kubernetes API at a point in time, for kubectl and other programs.
+// With --delegate, it is also the history service, which answers the kubectl plugin.
+//
+// # Requests of kubectl
 //
 // A request goes these steps (server.go):
 //
@@ -20,6 +23,20 @@
 //   - No list is kept, only its next page (walk.go). A continue token has the revision and the last key that the user
 //     got. It grants nothing: a token that the user has made up passes the same checks.
 //   - With --delegate, no name and no error of a hidden object leaves the program.
+//
+// # Calls of the plugin
+//
+// Package service describes the calls. One is authenticated and counted like any request, and then takes these steps
+// (history.go):
+//
+//  1. Its user must have the role keelson-past in the namespace of the call.
+//  2. It waits for one of a few connections to the member (history_sources.go).
+//  3. Its query is narrowed, and each version of the answer is checked, decrypted and masked (history_query.go).
+//     The rule is that of a list by kubectl. Decisions count for ten seconds within one command (history_rights.go).
+//
+// An undo must also know of objects that its user may not list. It gets a few fields of CRDs, of its Namespace and of
+// its PVs (history_facts.go), and the types of hidden dependents (history_dependents.go). Nothing else about a hidden
+// object leaves the program.
 //
 // test/e2e compares the answers with records of a real kube-apiserver, and the refusals with its authorizer.
 package serve

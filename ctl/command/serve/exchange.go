@@ -34,7 +34,8 @@ type exchange struct {
 	user user.Info
 	info *request.RequestInfo // of the path without /at/
 	at   instant
-	code int // once the answer has begun
+	code int   // once the answer has begun
+	call *call // of the plugin
 }
 
 // reasons are those of the codes that refusal takes.

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apiserver/pkg/authentication/serviceaccount"
 )
 
 // The bounds of requests. An open one costs little: it may be a watch, or wait for its turn. A working one holds a page
@@ -18,7 +19,18 @@ const (
 	maxOpenOfUser    = 256
 	maxWorking       = 16
 	maxWorkingOfUser = 4
+	// A call of the plugin has a connection to the member until its last version is sent. Each user has one at a time.
+	maxCalls = 4
 )
+
+// accountOf returns the name under which a user's requests count. Whoever has a namespace can create any number of
+// ServiceAccounts, so these count together.
+func accountOf(name string) string {
+	if namespace, _, err := serviceaccount.SplitUsername(name); err == nil {
+		return serviceaccount.MakeNamespaceGroupName(namespace)
+	}
+	return name
+}
 
 var errBusy = apierrors.NewTooManyRequests("too many requests are in progress. Try again later", 1)
 
@@ -34,6 +46,7 @@ type limiter struct {
 type userLimits struct {
 	open    int
 	working *semaphore.Weighted
+	calling *semaphore.Weighted
 }
 
 func newLimiter() *limiter {
@@ -46,7 +59,7 @@ func (s *limiter) open(name string) (_ *userLimits, closeRequest func(), _ error
 	defer s.mu.Unlock()
 	limits := s.users[name]
 	if limits == nil {
-		limits = &userLimits{working: semaphore.NewWeighted(maxWorkingOfUser)}
+		limits = &userLimits{working: semaphore.NewWeighted(maxWorkingOfUser), calling: semaphore.NewWeighted(1)}
 		s.users[name] = limits
 	}
 	if limits.open == maxOpenOfUser {

@@ -19,6 +19,7 @@ import (
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/history"
 	"keelson.io/keelson/ctl/kube"
+	"keelson.io/keelson/ctl/service"
 	"keelson.io/keelson/ctl/versions"
 )
 
@@ -28,6 +29,8 @@ type command struct {
 	at, listen        string
 	delegate          bool
 	certFile, keyFile string
+	publishes         bool
+	serveSecrets      bool
 	cluster           kube.Flags
 
 	moment versions.Moment // of --at
@@ -44,7 +47,9 @@ Ctrl-C. The command prints a line that points kubectl and k9s to this API. To re
 time, add it to the URL: kubectl --server https://HOST:PORT/at/rev:495.
 
 With --delegate, users send their own token or client certificate, and kube-apiserver
-authenticates and authorizes them. In this mode, Secrets are never served. See docs/serve.md.` + history.SourcesHelp,
+authenticates and authorizes them. The command is then also the history service, through which
+"kubectl keelson" lets users undo mistakes in their own namespaces. It serves Secrets only with
+--serve-secrets. See docs/serve.md and docs/history-service.md.` + history.SourcesHelp,
 		Example: `  # Browse the cluster with kubectl as it was two hours ago
   keelsonctl serve --at '2 hours ago'
 
@@ -65,6 +70,10 @@ authenticates and authorizes them. In this mode, Secrets are never served. See d
 	f.BoolVar(&c.delegate, "delegate", false, "Delegate authentication and authorization to kube-apiserver.")
 	f.StringVar(&c.certFile, "tls-cert-file", "", "File with the serving certificate. Only used with --delegate.")
 	f.StringVar(&c.keyFile, "tls-private-key-file", "", "File with the private key for --tls-cert-file. Only used with --delegate.")
+	f.BoolVar(&c.publishes, "publish-certificate", false, "Generate a certificate for the kubectl plugin, and write it to the "+
+		"ConfigMap kube-system/"+service.ConfigMap+". Only used with --delegate.")
+	f.BoolVar(&c.serveSecrets, "serve-secrets", false, "Serve Secrets to the users who also have the role keelson-past-secrets. "+
+		"Only used with --delegate.")
 	c.cluster.AddKubeconfig(f)
 	c.AddFlagsForAll(cmd)
 	a.Needs(cmd).KubeAPIServer = &c.cluster
@@ -73,7 +82,7 @@ authenticates and authorizes them. In this mode, Secrets are never served. See d
 
 // check refuses flags that do not fit together. It runs before the source is opened, which may take long.
 func (c *command) check(cmd *cobra.Command) (err error) {
-	delegateFlags := []string{"tls-cert-file", "tls-private-key-file"}
+	delegateFlags := []string{"tls-cert-file", "tls-private-key-file", "publish-certificate", "serve-secrets"}
 	if !c.IsRelayed() {
 		delegateFlags = append(delegateFlags, c.cluster.Given()...)
 	}
@@ -83,16 +92,20 @@ func (c *command) check(cmd *cobra.Command) (err error) {
 				"serve generates its own certificate and does not contact kube-apiserver. Add --delegate, or remove the flag", name)
 		}
 	}
-	hasEndpoint := c.listen != "" && c.certFile != "" && c.keyFile != ""
+	hasFiles := c.certFile != "" && c.keyFile != ""
+	onlyPublishes := c.publishes && c.certFile == "" && c.keyFile == ""
+	hasEndpoint := c.listen != "" && (hasFiles || onlyPublishes)
 	switch {
 	case c.Output != cli.FormatTable:
 		return fmt.Errorf("serve does not support --output %s. Pass that flag to kubectl instead", c.Output)
 	case c.delegate && c.Reveal:
-		return errors.New("--reveal can't be combined with --delegate, which never serves Secrets. Remove --reveal")
+		return errors.New("--reveal can't be combined with --delegate. To serve Secrets to the users who have the role for them, " +
+			"pass --serve-secrets instead")
 	case c.delegate && !hasEndpoint:
 		return errors.New("--delegate needs a fixed address and a TLS certificate, because users will send their Kubernetes credentials " +
-			"to this server. Pass --listen, --tls-cert-file and --tls-private-key-file")
+			"to this server. Pass --listen, --tls-cert-file and --tls-private-key-file, or --listen and --publish-certificate")
 	}
+	c.Reveal = c.Reveal || c.serveSecrets // authorize decides who gets them
 	c.moment, err = versions.ParseMoment("at", c.at, versions.Newest)
 	return err
 }
@@ -130,6 +143,7 @@ func (c *command) run(ctx context.Context) error {
 		return err
 	}
 	defer s.auth.close()
+	defer s.history.close()
 	return s.serve(ctx, listener, secure)
 }
 

@@ -29,7 +29,7 @@ func TestFlags(t *testing.T) {
 	for args, want := range map[string]string{
 		"--at teatime":            "a point in time must look like",
 		"--delegate":              "Pass --listen, --tls-cert-file and --tls-private-key-file",
-		"--delegate --reveal":     "never serves Secrets",
+		"--delegate --reveal":     "pass --serve-secrets instead",
 		"--kubeconfig admin.conf": "--kubeconfig only applies with --delegate",
 		"--tls-cert-file tls.crt": "--tls-cert-file only applies with --delegate",
 	} {

@@ -20,6 +20,7 @@ import (
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 	"k8s.io/apiserver/pkg/endpoints/request"
 
+	"keelson.io/keelson/ctl/service"
 	"keelson.io/keelson/ctl/versions"
 )
 
@@ -37,6 +38,7 @@ type auth interface {
 type server struct {
 	past    *past
 	auth    auth
+	history *historyService // nil without --delegate
 	limiter *limiter
 	log     *slog.Logger
 	reveal  bool
@@ -69,7 +71,11 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x := &exchange{ResponseWriter: w, request: r}
 	var err error
 	defer func(began time.Time) { s.logRequest(x, time.Since(began), err) }(time.Now())
-	if err = s.admit(x); err != nil {
+	err = s.admit(x)
+	switch {
+	case x.call != nil:
+		x.call.end(err)
+	case err != nil:
 		x.fail(err)
 	}
 }
@@ -84,8 +90,13 @@ func (s *server) logRequest(x *exchange, took time.Duration, err error) {
 		"user", name, "from", x.request.RemoteAddr, "method", x.request.Method, "url", x.request.URL.RequestURI(),
 		"revision", x.at.Revision, "code", x.code, "took", took.Round(time.Millisecond),
 	}
+	if x.call != nil {
+		values = append(values, x.call.logValues()...)
+	}
 	if err != nil {
 		values = append(values, "error", err)
+	} else if x.call != nil && x.call.isEmpty() { // a watch makes such a call each second
+		return
 	}
 	s.log.Info("request", values...)
 }
@@ -101,7 +112,7 @@ func (s *server) admit(x *exchange) (err error) {
 	if x.user, err = s.auth.authenticate(x.request); err != nil {
 		return err
 	}
-	limits, closeRequest, err := s.limiter.open(x.user.GetName())
+	limits, closeRequest, err := s.limiter.open(accountOf(x.user.GetName()))
 	if err != nil {
 		return err
 	}
@@ -111,6 +122,9 @@ func (s *server) admit(x *exchange) (err error) {
 		if strings.HasPrefix(name, "Impersonate-") {
 			return refusal(http.StatusForbidden, "this server does not support impersonation. Remove --as")
 		}
+	}
+	if s.history != nil && x.request.URL.Path == service.Path {
+		return s.history.answer(x, limits)
 	}
 	when, err := x.parsePath()
 	if err != nil {

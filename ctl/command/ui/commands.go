@@ -32,6 +32,7 @@ type commandBuilder struct {
 	fallback    []string // the flags that reach the backups, if their location is known
 	archiveFlag string   // with which revert reads the page's WAL archive, or its WAL of an etcd
 	note        string   // what the flags lack
+	cannotServe bool     // the command serve needs the relay
 }
 
 // unrepeated are the flags that say nothing about the source, and one that not all commands take.
@@ -110,7 +111,7 @@ func notice(title, format string, args ...any) command {
 // forStart returns the command that serves the cluster as it was before the chosen period, or nil.
 func (b commandBuilder) forStart(all *writes, c *choice) *command {
 	period := all.within(c)
-	if len(period) == 0 || period[0].Revision <= all.about.Oldest {
+	if b.cannotServe || len(period) == 0 || period[0].Revision <= all.about.Oldest {
 		return nil
 	}
 	words := slices.Concat([]string{b.program, "serve"}, before("--at", &period[0]), []string{b.snapshot}, b.flags)

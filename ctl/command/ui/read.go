@@ -63,8 +63,9 @@ func newReader(ctx context.Context, o *history.Reader, flags *pflag.FlagSet, sin
 	r.about = about{Source: strings.Join(o.Connection.Endpoints, ", "), Live: true, Namespace: visible(o.Namespace), Revealed: o.Reveal}
 	if o.From.Kind != source.Member {
 		r.about.Source = visible(o.From.Name)
-		r.about.Live = false
+		r.about.Live = o.From.Kind == source.Service
 	}
+	r.builder.cannotServe = o.From.Kind == source.Service
 	return r
 }
 
@@ -141,7 +142,7 @@ func (r *reader) read(ctx context.Context, o *history.Reader) (*writes, error) {
 	if err != nil {
 		return nil, err
 	}
-	spaces := versions.Selection{Prefix: o.Prefix, Resource: &manifest.Namespaces.Resource, Name: o.Namespace}
+	spaces := versions.Selection{Prefix: o.Prefix, Resource: &manifest.Namespaces.Resource, Name: o.Namespace, Facts: true}
 	// A backup location reaches back only as far as it is asked to.
 	q := versions.Query{Selection: spaces, Since: r.since, Changed: true}
 	period, err := o.Source.Read(ctx, q, func(versions.Version) error { return nil })

@@ -80,8 +80,13 @@ func run(cmd *cobra.Command, o *history.Reader, since string, port uint16) error
 	if err := announce(o.Env, listener.Addr().String(), token); err != nil {
 		return err
 	}
+	return o.From.WhileAllowed(ctx, func(ctx context.Context) error { return serve(ctx, listener, guard(token, routes(r))) })
+}
+
+// serve answers requests until ctx ends.
+func serve(ctx context.Context, listener net.Listener, handler http.Handler) error {
 	server := &http.Server{
-		Handler: guard(token, routes(r)), ReadHeaderTimeout: 10 * time.Second,
+		Handler: handler, ReadHeaderTimeout: 10 * time.Second,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 	}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()

@@ -1,0 +1,141 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package revert
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/kube"
+	"keelson.io/keelson/ctl/versions"
+	"keelson.io/keelson/registry"
+	"keelson.io/keelson/undo"
+)
+
+// The history service confines most users to one namespace, and to the types that they may list there. This file keeps
+// the reads of such a user inside that namespace, and finds the steps that need an administrator before the first
+// write.
+
+var errNeedsNamespace = errors.New("through the history service, only a user who may read the whole cluster can undo in all " +
+	"namespaces. Pass your namespace with -n")
+
+// confinedTo returns the namespace of a confined user, and "" for other users.
+func (p *planInput) confinedTo() string {
+	if p.scope.IsConfined {
+		return p.Namespace
+	}
+	return ""
+}
+
+// within returns the namespace of a search. For a confined user, their own namespace takes the place of the cluster.
+func (p *planInput) within(namespace string) string { return cmp.Or(namespace, p.confinedTo()) }
+
+// facts selects CRDs, namespaces or PVs that the plan only checks.
+func (p *planInput) facts(resource string) versions.Selection {
+	s := p.builtin(resource, "")
+	s.Facts = true
+	return s
+}
+
+// selectionOfArea selects one of undo.Present.Areas.
+func (p *planInput) selectionOfArea(area undo.Area) versions.Selection {
+	if area.Resource == undo.PVs {
+		return p.facts(undo.PVs)
+	}
+	plural, group, _ := strings.Cut(area.Resource, ".")
+	if group != undo.RBACGroup { // the other areas are of resources with namespaces
+		area.Namespace = p.within(area.Namespace)
+	}
+	return p.selectionOf(registry.Key{Group: group, Resource: plural, Namespace: area.Namespace})
+}
+
+// readHidden reads what the history service tells in place of closed objects, and notes what can't be checked.
+func (p *planInput) readHidden(ctx context.Context, needs undo.Present) (err error) {
+	if len(needs.Owners) > 0 {
+		among := versions.Selection{Prefix: p.Prefix, Namespace: p.scope.Namespace}
+		if !p.scope.IsConfined {
+			among = p.builtin(undo.Secrets, "")
+		}
+		if p.objects.Hidden, err = p.From.HiddenDependents(ctx, among, needs.Owners); err != nil {
+			return fmt.Errorf("can't check whether the objects have owned others that you may not read: %w", err)
+		}
+	}
+	if !p.scope.IsConfined {
+		return nil
+	}
+	if needs.Incident != nil {
+		p.notes = append(p.notes, "Pending deletions were only checked in your namespace, and among the types that you may list.")
+	}
+	if needs.Areas[undo.Area{Resource: undo.Services}] && !p.scope.Commands.Applies {
+		p.notes = append(p.notes, "Only --apply shows whether another namespace has taken the old address of a Service.")
+	}
+	if needs.Volumes {
+		_, err = p.readRelated(ctx, p.Source, versions.Query{Selection: p.facts(undo.PVs), Since: versions.Newest})
+	}
+	return err
+}
+
+// Find is that of the client. If a confined user may not get a PV or a CRD, the facts of the plan take its place.
+func (a *applier) Find(ctx context.Context, kind schema.GroupVersionKind, namespace, name string) (*unstructured.Unstructured, error) {
+	o, err := a.Client.Find(ctx, kind, namespace, name)
+	hasFacts := kind == undo.PVKind || kind == undo.CRDKind
+	if !a.scope.IsConfined || !hasFacts || !apierrors.IsForbidden(err) {
+		return o, err
+	}
+	for _, h := range a.objects.Related {
+		if h.Object.Name == name && h.Is(resourceOfFacts[kind]) && !h.Last().Deleted {
+			return a.objects.Load(h, h.Last())
+		}
+	}
+	return nil, nil
+}
+
+var resourceOfFacts = map[schema.GroupVersionKind]string{undo.PVKind: undo.PVs, undo.CRDKind: undo.CRDs}
+
+// isRefusedByRBAC tells a missing right from a refusal by admission control, which has the same code.
+func isRefusedByRBAC(err error) bool {
+	return apierrors.IsForbidden(err) && strings.Contains(strings.ToLower(err.Error()), `is forbidden: user "`)
+}
+
+// checkRights is the dry run of a plan that otherwise needs none. It only finds the steps that need an administrator.
+func (a *applier) checkRights(ctx context.Context, plan *undo.Plan) {
+	a.dryRun(ctx, plan, plan.Open(), func(*dryRunStep, error) error { return nil })
+}
+
+// checkStatusRight returns an error if RBAC would refuse the status of an object that a dry run has not created.
+func (c *creator) checkStatusRight(ctx context.Context, s *undo.Step, r kube.Resource, old *unstructured.Unstructured) error {
+	writesStatus := (s.RestoresStatus && r.Status) || (s.Rolling && s.Is(undo.StatefulSets) && hasPartition(old))
+	if !c.scope.IsConfined || !writesStatus || s.Result != undo.Created {
+		return nil
+	}
+	if err := c.PatchStatus(ctx, r, old, map[string]any{}, undo.Undeleter); isRefusedByRBAC(err) {
+		return err
+	}
+	return nil
+}
+
+// tellAdministrator prints the command for somebody with more rights. It only previews, because their plan may be
+// wider.
+func (c *command) tellAdministrator(w *work) {
+	kept := []string{cli.HistoryServerFlag, cli.HistoryCAFlag}
+	service := cli.Repeat(c.flags, func(name string) bool { return slices.Contains(kept, name) })
+	command := slices.Concat([]string{c.portableCommand(c.Program(), w)}, service)
+	if !w.scope.IsConfined { // an administrator, to whom only Secrets are closed
+		say(c.Err, "Secrets are closed to you: %s. You can also run this command as root on a node that runs keelson, "+
+			"with --encryption-config if Secrets are encrypted:", c.From.Access.ClosedSecrets)
+		say(c.Err, "    %s", c.portableCommand("keelsonctl", w))
+		return
+	}
+	say(c.Err, "Ask an administrator to preview this command, and then to run it with --apply in place of --dry-run:")
+	say(c.Err, "    %s", strings.Join(command, " "))
+}

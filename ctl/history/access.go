@@ -1,0 +1,51 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package history
+
+import (
+	"fmt"
+
+	"keelson.io/keelson/ctl/versions"
+)
+
+// This file tells the user what the history service leaves out.
+
+// warnOfClosed is for a command that covers all types.
+func (o *Reader) warnOfClosed(namespace string) {
+	access := o.From.Access
+	switch {
+	case access.IsConfined && namespace == "":
+		o.warnOnce("this command only covers the types that you may list in all namespaces. " +
+			"It only covers deleted namespaces if you have the ClusterRole keelson-past-cluster")
+	case access.IsConfined:
+		o.warnOnce(fmt.Sprintf("this command only covers the types that you may list in namespace %q", namespace))
+	}
+	if access.ClosedSecrets != "" {
+		o.warnOnce("Secrets are left out. " + access.ClosedSecrets)
+	}
+}
+
+// CheckCreated returns an error if a period begins before the namespace, whose earlier past is hidden. All objects
+// would look new then, even those that an administrator has restored with the namespace.
+func CheckCreated(namespace string, p versions.Period) error {
+	if p.Since >= p.NamespaceCreated {
+		return nil
+	}
+	return fmt.Errorf("the namespace %q was only created at revision %d, after that point in time. "+
+		"Pass a later point in time, or ask an administrator for the ClusterRole keelson-past-cluster", namespace, p.NamespaceCreated)
+}
+
+// checkCreation is CheckCreated for a state. A list of writes is still right, so it only gets a warning.
+func (o *Reader) checkCreation(q versions.Query, p versions.Period) error {
+	err := CheckCreated(q.Namespace, p)
+	switch {
+	case err == nil, q.Since == versions.Moment{}:
+		return nil
+	case q.Since == q.Until:
+		return err
+	}
+	o.warnOnce(fmt.Sprintf("the namespace %q was created at revision %d. If an earlier namespace had that name, its history is hidden",
+		q.Namespace, p.NamespaceCreated))
+	return nil
+}

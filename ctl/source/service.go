@@ -1,0 +1,137 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"keelson.io/keelson/ctl/connect"
+	"keelson.io/keelson/ctl/service"
+	"keelson.io/keelson/ctl/versions"
+	"keelson.io/keelson/registry/object"
+)
+
+// The plugin prefers the relay, which shows the whole store. It uses the history service if no relay starts, or if only
+// the service can decrypt what the command reads.
+
+// ErrNeedsService ends the reads through the relay. The source is the history service once it is opened again.
+var ErrNeedsService = errors.New("only the history service can decrypt some objects. Try again to read from that service")
+
+// openRunning opens a running member, or the history service in its place.
+func (o *opener) openRunning(ctx context.Context) (Opened, error) {
+	route := o.env.HistoryService
+	if route != nil && (route.URL != "" || o.usesService) {
+		return o.openService(ctx)
+	}
+	member, relayErr := o.connect(ctx)
+	_, hasNoRelay := errors.AsType[*connect.NoRelayError](relayErr)
+	if route == nil || !hasNoRelay || ctx.Err() != nil {
+		return Opened{Source: member, Kind: Member, member: member}, relayErr
+	}
+	opened, err := o.openService(ctx)
+	_, hasAnswered := errors.AsType[*service.Failure](err)
+	switch {
+	case hasAnswered: // the user most likely lacks a role, and needs no advice for administrators
+		return Opened{}, err
+	case err != nil:
+		return Opened{}, errors.Join(relayErr, err)
+	}
+	o.usesService = true
+	return opened, nil
+}
+
+func (o *opener) openService(ctx context.Context) (Opened, error) {
+	route := o.env.HistoryService
+	from, err := route.Open(ctx, o.Namespace)
+	if err != nil {
+		return Opened{}, err
+	}
+	from.Masks = o.MasksSecrets && o.keys.IsEmpty()
+	from.Warn = o.env.Warn
+	return Opened{Source: from, Kind: Service, Name: route.Name(), Access: from.Access, service: from}, nil
+}
+
+// checkService returns an error unless the service decrypts, and shows the user all that the relay does.
+func (o *opener) checkService(ctx context.Context) error {
+	opened, err := o.openService(ctx)
+	switch access := opened.Access; {
+	case err != nil:
+		return err
+	case !access.HasKeys:
+		return fmt.Errorf("%s runs without --encryption-config", opened.Name)
+	case access.ClosedSecrets != "":
+		return errors.New(access.ClosedSecrets)
+	case access.IsConfined:
+		return fmt.Errorf("%s would hide a part of the cluster from you. See %s for the roles", opened.Name, service.Guide)
+	}
+	return nil
+}
+
+// relayed is a member behind the relay. Its reads end at the first encrypted value, if the service can do better.
+type relayed struct {
+	Source
+	opener *opener
+	stays  bool
+}
+
+// Read implements versions.Source. The error returns in all later reads, because a command ignores those of its hints.
+func (r *relayed) Read(ctx context.Context, q versions.Query, fn func(versions.Version) error) (versions.Period, error) {
+	o := r.opener
+	if o.usesService {
+		return versions.Period{}, ErrNeedsService
+	}
+	return r.Source.Read(ctx, q, func(v versions.Version) error {
+		_, isEncrypted := object.EncryptionOf(v.Value)
+		if !isEncrypted || r.stays || o.noService != nil {
+			return fn(v)
+		}
+		if o.noService = o.checkService(ctx); o.noService != nil {
+			return fn(v)
+		}
+		o.usesService = true
+		return ErrNeedsService
+	})
+}
+
+// Stay tells the source that the command can't begin again, so that no later read ends with ErrNeedsService.
+func (o *Opened) Stay() {
+	if o.relayed != nil {
+		o.relayed.stays = true
+	}
+}
+
+// WhyNoService says why the history service has not decrypted for a relayed command. It is nil if it was not asked.
+func (o *Opened) WhyNoService() error {
+	if o.relayed == nil {
+		return nil
+	}
+	return o.opener.noService
+}
+
+// HiddenDependents is that of service.Source, for a source of the kind Service.
+func (o *Opened) HiddenDependents(ctx context.Context, among versions.Selection, owners map[types.UID]int64) (map[types.UID][]string, error) {
+	return o.service.HiddenDependents(ctx, among, owners)
+}
+
+// WhileAllowed runs a command that stays open. If the history service withdraws the user's access, it ends the context
+// of run, and returns the cause.
+func (o *Opened) WhileAllowed(ctx context.Context, run func(context.Context) error) error {
+	from := o.service
+	if from == nil {
+		return run(ctx)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() { cancel(from.AwaitRevocation(ctx)) }()
+	err := run(ctx)
+	cause := context.Cause(ctx)
+	if _, isRevoked := errors.AsType[*service.Failure](cause); isRevoked {
+		return cause
+	}
+	return err
+}
