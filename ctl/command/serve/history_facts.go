@@ -62,7 +62,8 @@ func (v *view) readClaims(ctx context.Context, s versions.Selection) (claims, er
 	found := claims{}
 	q := versions.Query{Selection: versions.Selection{Prefix: v.prefix, Resource: &pvcs, Namespace: own}}
 	_, err = v.source.Read(ctx, q, func(version versions.Version) error {
-		pvc, _ := manifest.Decode(v.keys.Decrypt(ctx, version.Key, version.Value)) // the plan reports one that can't be read
+		// The plan reports a PVC that can't be read.
+		pvc, _ := manifest.Decode(v.keys.Decrypt(ctx, version.Key, version.Value))
 		volume := undo.Text(pvc, "spec", "volumeName")
 		if undo.WasBound(pvc) && !v.isOfEarlierNamespace(version) && !slices.Contains(found[volume], version.Object.Name) {
 			found[volume] = append(found[volume], version.Object.Name)
@@ -103,7 +104,8 @@ func (v *view) copyFacts(k registry.Key, o map[string]any, claims claims) *unstr
 	case isOf(k, pvs):
 		facts = copyOf(o, slices.Concat(commonFacts, volumeFacts))
 		if claim, _, _ := unstructured.NestedMap(o, "spec", "claimRef"); claim != nil {
-			_ = unstructured.SetNestedMap(facts, v.factsOfClaim(claim, claims[k.Name]), "spec", "claimRef") // spec is a map
+			claim = v.factsOfClaim(claim, claims[k.Name])
+			_ = unstructured.SetNestedMap(facts, claim, "spec", "claimRef") // spec is a map
 		}
 	}
 	return &unstructured.Unstructured{Object: facts}
