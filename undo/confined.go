@@ -7,9 +7,14 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
+
+	"keelson.io/keelson/registry"
+	"keelson.io/keelson/undo/nature"
 )
 
 // Through the history service, a user may see only a part of the store. This file stops a plan that needs more than
@@ -21,6 +26,14 @@ const HiddenName = "(hidden)"
 // WasBound says whether a PVC, which may be nil, has got its volume. Its user can't write that.
 func WasBound(pvc *unstructured.Unstructured) bool {
 	return slices.Contains([]string{"Bound", "Lost"}, Text(pvc, "status", "phase"))
+}
+
+// IsLeftPending is the test of pending.go for an object that the plan does not have. It says whether somebody has begun
+// to delete the object since a time, and whether a program has yet to finish that.
+func IsLeftPending(k registry.Key, o *metav1.PartialObjectMetadata, since time.Time) bool {
+	isOfIncident := o.DeletionTimestamp != nil && o.DeletionTimestamp.After(since)
+	mayBeDeclared := slices.Contains([]nature.Nature{nature.Declared, nature.Unproven}, nature.Of(k.Group, k.Resource, o))
+	return isOfIncident && mayBeDeclared && slices.ContainsFunc(o.Finalizers, isProgramsFinalizer)
 }
 
 // NeedAdministrator ends a step that the user can't take.
@@ -63,6 +76,13 @@ func (p *planner) guardConfined() {
 		if s.IsOpen() && p.DisksAreClosed && mayAffectDisks(s) {
 			s.NeedAdministrator("only somebody who may list PVCs and Pods can check whether it would delete the data of a PVC")
 		}
+	}
+	if len(p.HiddenPending) == 0 {
+		return
+	}
+	for _, s := range p.plan.Starts() {
+		s.NeedAdministrator("it may start a controller that finishes a pending deletion, of an object that you may not read. " +
+			"That object has the type " + strings.Join(p.HiddenPending, ", "))
 	}
 }
 

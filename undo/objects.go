@@ -57,9 +57,13 @@ type Objects struct {
 	// SecretsAreCrowded says that the history has lost the content of Secrets early, because they took too much space.
 	SecretsAreCrowded bool
 
-	// The rest says what the history service keeps from the user. Hidden has the types that some of Present.Owners have
-	// owned, and ClosedKinds the kinds of those Present.Objects and owners that were not looked for.
-	Hidden                           map[types.UID][]string
+	// The rest says what the history service keeps from the user.
+
+	// Hidden has the closed types that some of Present.Owners have owned.
+	Hidden map[types.UID][]string
+	// HiddenPending has the closed types of which an object in the namespace IsLeftPending since Present.Incident.
+	HiddenPending []string
+	// ClosedKinds has the kinds of those Present.Objects, and of those owners of disks, that were not looked for.
 	ClosedKinds                      map[schema.GroupKind]bool
 	SecretsAreClosed, DisksAreClosed bool
 }

@@ -251,6 +251,8 @@ func scopeOf(line string, scenario []string) Scope {
 			scope.Manager = value
 		case "--prune":
 			scope.Prunes = true
+		case "--confined": // no flag of a command
+			scope.IsConfined = true
 		case "--force":
 			scope.Force = true
 		default:

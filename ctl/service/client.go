@@ -144,6 +144,12 @@ func (s *Source) HiddenDependents(ctx context.Context, among versions.Selection,
 	return hidden, nil
 }
 
+// HiddenPending returns the closed types in the namespace that have had a pending deletion since a time.
+func (s *Source) HiddenPending(ctx context.Context, since time.Time) ([]string, error) {
+	end, err := s.route.call(ctx, Request{Namespace: s.namespace, Newest: s.Access.Newest, PendingSince: since}, nil)
+	return end.Pending, err
+}
+
 // Prefixes returns the one prefix that the service reads.
 func (s *Source) Prefixes(context.Context, string) ([]string, error) {
 	return []string{s.Access.Prefix}, nil

@@ -6,10 +6,8 @@ package service
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"time"
 
@@ -38,7 +36,7 @@ func (s *Source) Follow(ctx context.Context, selection versions.Selection, after
 		case err == nil:
 			failures = 0
 			after = period.Until
-		case isRevoked(err), failures == followFailures:
+		case IsRefusal(err), failures == followFailures:
 			return err
 		default:
 			failures++
@@ -90,14 +88,8 @@ func (s *Source) AwaitRevocation(ctx context.Context) error {
 		received := slices.Collect(maps.Keys(s.route.received))
 		s.route.mu.Unlock()
 		_, err := s.route.call(ctx, Request{Namespace: s.namespace, Received: received}, nil)
-		if isRevoked(err) {
+		if IsRefusal(err) {
 			return fmt.Errorf("you have lost access to the history: %w", err)
 		}
 	}
-}
-
-// isRevoked says whether the service rejects the user, as opposed to being unable to answer.
-func isRevoked(err error) bool {
-	failure, ok := errors.AsType[*Failure](err)
-	return ok && (failure.Code == http.StatusForbidden || failure.Code == http.StatusUnauthorized)
 }

@@ -4,7 +4,9 @@
 package service
 
 import (
+	"errors"
 	"net/http"
+	"time"
 
 	"github.com/fxamacker/cbor/v2"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -24,8 +26,8 @@ const Path = "/keelson/v1/history"
 // MaxRequestBytes bounds a Request.
 const MaxRequestBytes = 1 << 20
 
-// Request asks for versions if it has a Query, for hidden dependents if it also has Owners, and otherwise for an
-// Access.
+// Request asks for versions if it has a Query, for hidden dependents if it also has Owners, and for hidden pending
+// deletions if it has PendingSince. Otherwise it asks for an Access.
 type Request struct {
 	// Command is a random text that all calls of one command share. The service asks kube-apiserver afresh for a new
 	// one.
@@ -38,6 +40,8 @@ type Request struct {
 	Query *versions.Query
 	// Owners are objects by their UIDs. Their dependents count if these have existed after the given revision.
 	Owners map[types.UID]int64
+	// PendingSince is the time from which on the beginning of a deletion counts.
+	PendingSince time.Time
 	// Received has the resources that the command has read. The service refuses an Access if one has been closed since.
 	Received []registry.Resource
 }
@@ -55,6 +59,8 @@ type End struct {
 	Period  versions.Period
 	// Hidden has the closed types, such as "widgets.example.com", of which the Owners had dependents.
 	Hidden map[types.UID][]string
+	// Pending has the closed types of which an object in the namespace waits for a program's finalizer.
+	Pending []string
 }
 
 // Access says what a user gets. Its zero value limits nothing, as for all other sources.
@@ -90,6 +96,12 @@ func (f *Failure) Unwrap() error {
 		return versions.ErrDeleted
 	}
 	return nil
+}
+
+// IsRefusal says whether the service rejects the user, as opposed to being unable to answer.
+func IsRefusal(err error) bool {
+	failure, ok := errors.AsType[*Failure](err)
+	return ok && (failure.Code == http.StatusForbidden || failure.Code == http.StatusUnauthorized)
 }
 
 // The encoding of calls. The name of an object need not be valid UTF-8. The service rejects a field that it does not

@@ -45,15 +45,16 @@ type Opened struct {
 	Keys Keys
 	// Access says what the Service keeps from the user. It limits nothing for the other kinds.
 	Access service.Access
+	// HistoryService is set for the kind Service. It answers questions about what is hidden.
+	HistoryService *service.Source
 
-	member  *runningMember  // of the kinds Member and Continued
-	service *service.Source // of the kind Service
-	relayed *relayed        // of a Member that the Service may replace
+	member  *runningMember // of the kinds Member and Continued
+	relayed *relayed       // of a Member that the Service may replace
 	opener  *opener
 }
 
 // Runs says whether the source ends with a running member.
-func (o *Opened) Runs() bool { return o.member != nil || o.service != nil }
+func (o *Opened) Runs() bool { return o.member != nil || o.HistoryService != nil }
 
 // IsBackup says that the source does not tell what exists at present.
 func (o *Opened) IsBackup() bool {

@@ -8,8 +8,6 @@ import (
 	"errors"
 	"fmt"
 
-	"k8s.io/apimachinery/pkg/types"
-
 	"keelson.io/keelson/ctl/connect"
 	"keelson.io/keelson/ctl/service"
 	"keelson.io/keelson/ctl/versions"
@@ -34,9 +32,8 @@ func (o *opener) openRunning(ctx context.Context) (Opened, error) {
 		return Opened{Source: member, Kind: Member, member: member}, relayErr
 	}
 	opened, err := o.openService(ctx)
-	_, hasAnswered := errors.AsType[*service.Failure](err)
 	switch {
-	case hasAnswered: // the user most likely lacks a role, and needs no advice for administrators
+	case service.IsRefusal(err): // a user who lacks a role needs no advice for administrators
 		return Opened{}, err
 	case err != nil:
 		return Opened{}, errors.Join(relayErr, err)
@@ -53,7 +50,7 @@ func (o *opener) openService(ctx context.Context) (Opened, error) {
 	}
 	from.Masks = o.MasksSecrets && o.keys.IsEmpty()
 	from.Warn = o.env.Warn
-	return Opened{Source: from, Kind: Service, Name: route.Name(), Access: from.Access, service: from}, nil
+	return Opened{Source: from, Kind: Service, Name: route.Name(), Access: from.Access, HistoryService: from}, nil
 }
 
 // checkService returns an error unless the service decrypts, and shows the user all that the relay does.
@@ -98,11 +95,17 @@ func (r *relayed) Read(ctx context.Context, q versions.Query, fn func(versions.V
 	})
 }
 
-// Stay tells the source that the command can't begin again, so that no later read ends with ErrNeedsService.
-func (o *Opened) Stay() {
-	if o.relayed != nil {
-		o.relayed.stays = true
+// Stay tells the source that the command can't begin again, so that no later read ends with ErrNeedsService. It returns
+// that error if an earlier read has ended with it, because the command may have ignored that.
+func (o *Opened) Stay() error {
+	if o.relayed == nil {
+		return nil
 	}
+	if o.opener.usesService {
+		return ErrNeedsService
+	}
+	o.relayed.stays = true
+	return nil
 }
 
 // WhyNoService says why the history service has not decrypted for a relayed command. It is nil if it was not asked.
@@ -113,15 +116,10 @@ func (o *Opened) WhyNoService() error {
 	return o.opener.noService
 }
 
-// HiddenDependents is that of service.Source, for a source of the kind Service.
-func (o *Opened) HiddenDependents(ctx context.Context, among versions.Selection, owners map[types.UID]int64) (map[types.UID][]string, error) {
-	return o.service.HiddenDependents(ctx, among, owners)
-}
-
 // WhileAllowed runs a command that stays open. If the history service withdraws the user's access, it ends the context
 // of run, and returns the cause.
 func (o *Opened) WhileAllowed(ctx context.Context, run func(context.Context) error) error {
-	from := o.service
+	from := o.HistoryService
 	if from == nil {
 		return run(ctx)
 	}
@@ -130,7 +128,7 @@ func (o *Opened) WhileAllowed(ctx context.Context, run func(context.Context) err
 	go func() { cancel(from.AwaitRevocation(ctx)) }()
 	err := run(ctx)
 	cause := context.Cause(ctx)
-	if _, isRevoked := errors.AsType[*service.Failure](cause); isRevoked {
+	if service.IsRefusal(cause) {
 		return cause
 	}
 	return err

@@ -165,8 +165,10 @@ func (c *command) read(ctx context.Context, w *work, backupFlags *options, args 
 	if err := w.checkExcluded(ctx); err != nil {
 		return err
 	}
+	if err := c.From.Stay(); err != nil {
+		return err
+	}
 	w.Plan = undo.Make(&w.objects, w.scope)
-	c.From.Stay()
 	c.rescueContent(ctx, w)
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -66,7 +67,7 @@ func (p *planInput) readHidden(ctx context.Context, needs undo.Present) (err err
 		if !p.scope.IsConfined {
 			among = p.builtin(undo.Secrets, "")
 		}
-		if p.objects.Hidden, err = p.From.HiddenDependents(ctx, among, needs.Owners); err != nil {
+		if p.objects.Hidden, err = p.From.HistoryService.HiddenDependents(ctx, among, needs.Owners); err != nil {
 			return fmt.Errorf("can't check whether the objects have owned others that you may not read: %w", err)
 		}
 	}
@@ -74,7 +75,11 @@ func (p *planInput) readHidden(ctx context.Context, needs undo.Present) (err err
 		return nil
 	}
 	if needs.Incident != nil {
-		p.notes = append(p.notes, "Pending deletions were only checked in your namespace, and among the types that you may list.")
+		since := time.Unix(max(needs.Incident.Seconds, 0), 0).Add(-undo.Nearby)
+		if p.objects.HiddenPending, err = p.From.HistoryService.HiddenPending(ctx, since); err != nil {
+			return fmt.Errorf("can't check whether objects that you may not read are still being deleted: %w", err)
+		}
+		p.notes = append(p.notes, "The check for pending deletions only covers your namespace.")
 	}
 	if needs.Areas[undo.Area{Resource: undo.Services}] && !p.scope.Commands.Applies {
 		p.notes = append(p.notes, "Only --apply shows whether another namespace has taken the old address of a Service.")

@@ -152,7 +152,9 @@ func (c *call) end(err error) {
 }
 
 // isEmpty says that the user has learned nothing about any object.
-func (c *call) isEmpty() bool { return len(c.counts) == 0 && len(c.result.Hidden) == 0 }
+func (c *call) isEmpty() bool {
+	return len(c.counts) == 0 && len(c.result.Hidden) == 0 && len(c.result.Pending) == 0
+}
 
 // logValues say what was read.
 func (c *call) logValues() []any {

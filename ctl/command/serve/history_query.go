@@ -28,6 +28,10 @@ func (v *view) answer(ctx context.Context) (err error) {
 	if err := v.readNamespaces(ctx); err != nil {
 		return err
 	}
+	if !v.request.PendingSince.IsZero() {
+		v.result.Pending, err = v.hiddenPending(ctx)
+		return err
+	}
 	if v.request.Query == nil {
 		v.result.Access, err = v.access(ctx)
 		return err
