@@ -36,7 +36,8 @@ const (
 type getCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 
 // certificates returns the published certificate for the plugin's tunnel, and that of the files for other host names.
-func (c *command) certificates(ctx context.Context, config *rest.Config, log *slog.Logger) (fromFiles getCertificate, err error) {
+func (c *command) certificates(ctx context.Context, config *rest.Config, log *slog.Logger) (_ getCertificate, err error) {
+	var fromFiles getCertificate
 	if c.certFile != "" {
 		fromFiles, err = reloadingCertificate(c.certFile, c.keyFile, log)
 	}
