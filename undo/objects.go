@@ -151,6 +151,9 @@ func (v *Version) Kind() schema.GroupVersionKind {
 // UID returns the UID of a version's object. It is empty if the content can't be read.
 func (v *Version) UID() types.UID { return v.uid }
 
+// HasOwners says whether a version's object has owner references.
+func (v *Version) HasOwners() bool { return len(v.owners) > 0 }
+
 // Add adds a version, unless it is known with its content.
 func (h *KeyHistory) Add(v *Version) {
 	i, known := h.index(v.Revision)

@@ -97,7 +97,7 @@ func (o *obstacles) reasons(w *work) (all []reason) {
 		"Follow the advice above, and run the command again. To write the other objects anyway, pass "+
 			strings.Join(undo.TargetsFlag("exclude", namesOfAll(o.unread)), " ")+" or --partial. However, "+
 			"a workload may then lack its Secret, and a Kubernetes operator may replace a missing Secret with a new one")
-	add(len(o.refused) > 0, "only an administrator can restore "+whereAll(historiesOf(o.refused)),
+	add(len(o.refused) > 0, "an administrator is needed for "+whereAll(historiesOf(o.refused)),
 		"Send the command above to an administrator. To write the other objects anyway, pass "+
 			strings.Join(undo.TargetsFlag("exclude", namesOfAll(historiesOf(o.refused))), " ")+". However, other objects may depend on those")
 	add(len(o.incomplete) > 0, whereAll(o.incomplete)+" owned objects of a type that you may not read ("+typesOf(o.closed)+")",

@@ -112,9 +112,32 @@ func isRefusedByRBAC(err error) bool {
 	return apierrors.IsForbidden(err) && strings.Contains(strings.ToLower(err.Error()), `is forbidden: user "`)
 }
 
-// checkRights is the dry run of a plan that otherwise needs none. It only finds the steps that need an administrator.
+// checkRights is the dry run of a plan that only creates, and otherwise needs none. It finds the steps that need an
+// administrator. RBAC treats most objects of a resource alike, so the others are only tried after a refusal.
 func (a *applier) checkRights(ctx context.Context, plan *undo.Plan) {
-	a.dryRun(ctx, plan, plan.Open(), func(*dryRunStep, error) error { return nil })
+	var samples, others []*undo.Step
+	hasSample := map[string]bool{}
+	for _, s := range plan.Open() {
+		isOrdinary := needsOnlyCreate(s)
+		if isOrdinary && hasSample[s.Resource()] {
+			others = append(others, s)
+			continue
+		}
+		samples = append(samples, s)
+		hasSample[s.Resource()] = hasSample[s.Resource()] || isOrdinary
+	}
+	ignoreOtherErrors := func(*dryRunStep, error) error { return nil }
+	a.dryRun(ctx, plan, samples, ignoreOtherErrors)
+	if len(plan.ForAdministrator()) > 0 {
+		a.dryRun(ctx, plan, others, ignoreOtherErrors)
+	}
+}
+
+// needsOnlyCreate says that a step needs no right to another object, to a status, or to what a role grants.
+func needsOnlyCreate(s *undo.Step) bool {
+	reachesOthers := s.Base.HasOwners() || len(s.InnerOwners) > 0 || s.Is(undo.PVCs)
+	writesStatus := s.RestoresStatus || s.Rolling
+	return s.Last().Deleted && !reachesOthers && !writesStatus && s.Object.Group != undo.RBACGroup
 }
 
 // checkStatusRight returns an error if RBAC would refuse the status of an object that a dry run has not created.
