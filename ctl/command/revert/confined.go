@@ -90,11 +90,10 @@ func (p *planInput) readHidden(ctx context.Context, needs undo.Present) (err err
 	return err
 }
 
-// Find is that of the client. If a confined user may not get a PV or a CRD, the facts of the plan take its place.
-func (a *applier) Find(ctx context.Context, kind schema.GroupVersionKind, namespace, name string) (*unstructured.Unstructured, error) {
-	o, err := a.Client.Find(ctx, kind, namespace, name)
-	hasFacts := kind == undo.PVKind || kind == undo.CRDKind
-	if !a.scope.IsConfined || !hasFacts || !apierrors.IsForbidden(err) {
+// findFacts returns a PV or a CRD, or nil. If a confined user may not get it, the facts of the plan take its place.
+func (a *applier) findFacts(ctx context.Context, kind schema.GroupVersionKind, name string) (*unstructured.Unstructured, error) {
+	o, err := a.Find(ctx, kind, "", name)
+	if !a.scope.IsConfined || !apierrors.IsForbidden(err) {
 		return o, err
 	}
 	for _, h := range a.objects.Related {

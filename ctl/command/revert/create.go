@@ -101,7 +101,7 @@ func (c *creator) resourceFor(ctx context.Context, s *undo.Step, old *unstructur
 	if _, builtin := manifest.Find(s.Resource()); err != nil || builtin || r.Version == old.GroupVersionKind().Version {
 		return r, err
 	}
-	crd, err := c.Find(ctx, undo.CRDKind, "", s.Resource())
+	crd, err := c.findFacts(ctx, undo.CRDKind, s.Resource())
 	if err == nil && crd != nil && undo.HasConversionWebhook(crd) {
 		err = fmt.Errorf("the object is stored as %s, which its CRD no longer serves, and only the conversion webhook can convert it. "+
 			"Temporarily set served: true for that version in the CRD, and retry", old.GetAPIVersion())

@@ -131,7 +131,7 @@ func (a *applier) adviseOnOldData(s *undo.Step, live *unstructured.Unstructured)
 // reserved.
 func (a *applier) checkVolume(ctx context.Context, s *undo.Step, wanted, live *unstructured.Unstructured) error {
 	if name := undo.Text(wanted, "spec", "volumeName"); name != "" && undo.Text(live, "spec", "volumeName") == "" {
-		volume, err := a.Find(ctx, undo.PVKind, "", name)
+		volume, err := a.findFacts(ctx, undo.PVKind, name)
 		if err != nil {
 			return fmt.Errorf("can't read the PVC's PV to verify the binding: %w", err)
 		}

@@ -21,7 +21,7 @@ func (c *creator) reserveVolume(ctx context.Context, s *undo.Step, old, o *unstr
 	if name == "" {
 		return nil
 	}
-	volume, err := c.Find(ctx, undo.PVKind, "", name)
+	volume, err := c.findFacts(ctx, undo.PVKind, name)
 	if err != nil {
 		return err
 	}
