@@ -99,7 +99,8 @@ func (o *obstacles) reasons(w *work) (all []reason) {
 			"a workload may then lack its Secret, and a Kubernetes operator may replace a missing Secret with a new one")
 	add(len(o.refused) > 0, "an administrator is needed for "+whereAll(historiesOf(o.refused)),
 		"Send the command above to an administrator. To write the other objects anyway, pass "+
-			strings.Join(undo.TargetsFlag("exclude", namesOfAll(historiesOf(o.refused))), " ")+". However, other objects may depend on those")
+			strings.Join(undo.TargetsFlag("exclude", namesOfAll(historiesOf(o.refused))), " ")+". However, "+
+			"a workload may then start without something that it needs, such as its old volume")
 	add(len(o.incomplete) > 0, whereAll(o.incomplete)+" owned objects of a type that you may not read ("+typesOf(o.closed)+")",
 		"Follow the advice above. To restore the other objects without that type, pass "+strings.Join(undo.TargetsFlag("exclude", o.closed), " "))
 	add(o.isInsideHelm, "the point in time is in the middle of a Helm operation",
