@@ -11,8 +11,8 @@ import (
 
 // This file tells the user what the history service leaves out.
 
-// warnOfClosed is for a command that covers all types.
-func (o *Reader) warnOfClosed(namespace string) {
+// WarnOfClosed is for a command that covers all types in a namespace, or in all namespaces.
+func (o *Reader) WarnOfClosed(namespace string) {
 	access := o.From.Access
 	switch {
 	case access.IsConfined && namespace == "":
@@ -22,7 +22,7 @@ func (o *Reader) warnOfClosed(namespace string) {
 		o.warnOnce(fmt.Sprintf("this command only covers the types that you may list in namespace %q", namespace))
 	}
 	if access.ClosedSecrets != "" {
-		o.warnOnce("Secrets are left out. " + access.ClosedSecrets)
+		o.warnOnce("Secrets are left out: " + access.ClosedSecrets)
 	}
 }
 

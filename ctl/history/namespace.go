@@ -48,13 +48,13 @@ func (o *Reader) InNamespace(ctx context.Context, namespace string, since versio
 	if err != nil {
 		return nil, err
 	}
+	o.WarnOfClosed(namespace)
 	return o.Grouped(ctx, resources, namespace)
 }
 
 // Grouped is InNamespace for some resources.
 func (o *Reader) Grouped(ctx context.Context, resources []registry.Resource, namespace string) (all []versions.Selection, _ error) {
 	group := versions.Selection{Prefix: o.Prefix, Group: slices.Clone(resources), Namespace: namespace}
-	o.warnOfClosed(namespace)
 	if namespace != "" && !o.From.Access.HidesNamespace {
 		all = append(all, versions.Selection{Prefix: o.Prefix, Resource: &manifest.Namespaces.Resource, Name: namespace})
 	}

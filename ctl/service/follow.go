@@ -15,6 +15,7 @@ import (
 
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/internal/timer"
+	"keelson.io/keelson/registry"
 )
 
 const (
@@ -85,7 +86,7 @@ func (s *Source) AwaitRevocation(ctx context.Context) error {
 			return err
 		}
 		s.route.mu.Lock()
-		received := slices.Collect(maps.Keys(s.route.received))
+		received := slices.SortedFunc(maps.Keys(s.route.received), func(a, b registry.Resource) int { return cmp.Compare(a.Plural, b.Plural) })
 		s.route.mu.Unlock()
 		_, err := s.route.call(ctx, Request{Namespace: s.namespace, Received: received}, nil)
 		if IsRefusal(err) {

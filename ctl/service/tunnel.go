@@ -37,8 +37,8 @@ const (
 	TunnelHost = "keelson-history.invalid"
 )
 
-// errNotInstalled also covers a refusal, because the manifest itself lets all users read the ConfigMap.
-var errNotInstalled = errors.New("it is not installed. An administrator can install it as " + Guide + " describes")
+// ErrNotInstalled also covers a refusal, because the manifest itself lets all users read the ConfigMap.
+var ErrNotInstalled = errors.New("it is not installed. An administrator can install it as " + Guide + " describes")
 
 const checkPod = "Retry, or ask an administrator to check the Pod and its log"
 
@@ -67,17 +67,23 @@ func (t *tunnel) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	conn := tls.Client(plain, secure)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		_ = plain.Close() // nothing was sent
-		return nil, fmt.Errorf("the Pod has not shown the certificate of the ConfigMap %s, so no credential was sent: %w. %s",
-			ConfigMap, err, checkPod)
+		return nil, explainHandshake(err)
 	}
 	return conn, nil
+}
+
+func explainHandshake(err error) error {
+	if _, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err); isUntrusted {
+		return fmt.Errorf("the Pod has not shown the certificate of the ConfigMap %s, so no credential was sent: %w. %s", ConfigMap, err, checkPod)
+	}
+	return fmt.Errorf("it does not answer (%w). %s", err, checkPod)
 }
 
 func publishedCertificate(ctx context.Context, client coreclient.CoreV1Interface) (*x509.CertPool, error) {
 	published, err := client.ConfigMaps(metav1.NamespaceSystem).Get(ctx, ConfigMap, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err), apierrors.IsForbidden(err):
-		return nil, errNotInstalled
+		return nil, ErrNotInstalled
 	case err != nil:
 		return nil, fmt.Errorf("can't ask kube-apiserver for its certificate: %w", err)
 	}

@@ -49,8 +49,8 @@ type opener struct {
 	rescuer *rescuer // nil unless an undo reads a running member alone
 	status  *cli.Status
 
-	usesService bool  // instead of the relay
-	noService   error // why the service can't decrypt, once it was asked
+	usesService     bool // instead of the relay
+	hasAskedService bool // whether it can decrypt
 }
 
 // Open returns the versions of objects in the source that the flags name.

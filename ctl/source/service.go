@@ -35,8 +35,10 @@ func (o *opener) openRunning(ctx context.Context) (Opened, error) {
 	switch {
 	case service.IsRefusal(err): // a user who lacks a role needs no advice for administrators
 		return Opened{}, err
-	case err != nil:
+	case errors.Is(err, service.ErrNotInstalled):
 		return Opened{}, errors.Join(relayErr, err)
+	case err != nil:
+		return Opened{}, fmt.Errorf("%w.\nThe administrators' way through pods/exec has failed too: %w", err, relayErr)
 	}
 	o.usesService = true
 	return opened, nil
@@ -84,14 +86,19 @@ func (r *relayed) Read(ctx context.Context, q versions.Query, fn func(versions.V
 	}
 	return r.Source.Read(ctx, q, func(v versions.Version) error {
 		_, isEncrypted := object.EncryptionOf(v.Value)
-		if !isEncrypted || r.stays || o.noService != nil {
+		if !isEncrypted || r.stays || o.hasAskedService {
 			return fn(v)
 		}
-		if o.noService = o.checkService(ctx); o.noService != nil {
-			return fn(v)
+		o.hasAskedService = true
+		err := o.checkService(ctx)
+		if err == nil {
+			o.usesService = true
+			return ErrNeedsService
 		}
-		o.usesService = true
-		return ErrNeedsService
+		if !errors.Is(err, service.ErrNotInstalled) {
+			o.env.Warn("some objects stay encrypted: " + err.Error())
+		}
+		return fn(v)
 	})
 }
 
@@ -106,14 +113,6 @@ func (o *Opened) Stay() error {
 	}
 	o.relayed.stays = true
 	return nil
-}
-
-// WhyNoService says why the history service has not decrypted for a relayed command. It is nil if it was not asked.
-func (o *Opened) WhyNoService() error {
-	if o.relayed == nil {
-		return nil
-	}
-	return o.opener.noService
 }
 
 // WhileAllowed runs a command that stays open. If the history service withdraws the user's access, it ends the context

@@ -211,13 +211,16 @@ func (a *applier) explain(err error) string {
 		return "kube-apiserver rejects it: " + err.Error()
 	}
 	if isRefusedByRBAC(err) {
-		return err.Error() + ". " + adviseOnRights(a.scope)
+		return oneLine(err) + ". " + adviseOnRights(a.scope)
 	}
 	if strings.Contains(err.Error(), "failed calling webhook") {
 		return err.Error() + ". Fix or revert the server of this webhook first"
 	}
 	return err.Error()
 }
+
+// oneLine returns a refusal by RBAC, which has a line for each missing rule, as it fits into a table.
+func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", " ") }
 
 func pause(ctx context.Context, d time.Duration) error {
 	return timer.Sleep(ctx, clockwork.NewRealClock(), d)

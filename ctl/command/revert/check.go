@@ -91,7 +91,7 @@ func (a *applier) dryRun(ctx context.Context, plan *undo.Plan, steps []*undo.Ste
 			}
 			switch err := write(ctx, &d.Step); {
 			case a.scope.IsConfined && isRefusedByRBAC(err):
-				d.NeedAdministrator("you lack a permission (" + err.Error() + ")")
+				d.NeedAdministrator("you lack a permission (" + oneLine(err) + ")")
 			case err != nil:
 				return filter(d, err)
 			}

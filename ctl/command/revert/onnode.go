@@ -12,6 +12,7 @@ import (
 
 	"keelson.io/keelson/backup/archive"
 	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/service"
 	"keelson.io/keelson/ctl/source"
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/internal/cmdline"
@@ -42,10 +43,7 @@ func (c *command) adviseNode(w *work, err error) {
 	}
 	if lacksKey {
 		lines = append(lines, "The plan needs encryption keys. On this machine, pass your own copy of them with --encryption-config. "+
-			"The plugin of a KMS can only be reached on a control plane node.")
-	}
-	if cause := c.From.WhyNoService(); lacksKey && cause != nil {
-		lines = append(lines, fmt.Sprintf("The history service would decrypt for you, but %v.", cause))
+			"The plugin of a KMS can only be reached on a control plane node. With the history service, you need neither ("+service.Guide+").")
 	}
 	command := c.portableCommand("keelsonctl", w)
 	if lacksKey || c.flags.Changed("encryption-config") {

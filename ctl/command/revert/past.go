@@ -144,6 +144,9 @@ func (p *planInput) readContents(ctx context.Context, areas []undo.Area, isRead 
 			continue
 		}
 		isRead[area] = true
+		if area.Resource == "" {
+			p.WarnOfClosed(area.Namespace)
+		}
 		results, err := p.searchArea(ctx, area)
 		if err != nil {
 			return err
@@ -158,6 +161,7 @@ func (p *planInput) readContents(ctx context.Context, areas []undo.Area, isRead 
 // readArguments reads the deletions that the arguments of undelete cover.
 func (p *planInput) readArguments(ctx context.Context) error {
 	if p.scope.IsWide() {
+		p.WarnOfClosed(p.Namespace)
 		results, err := p.searchNamespace(ctx, p.Namespace, p.since)
 		if err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/apiserver/pkg/authorization/authorizer"
@@ -112,10 +113,13 @@ func (v *view) ask(ctx context.Context, a authorizer.AttributesRecord, uid types
 func (v *view) needPast(ctx context.Context, namespace string) error {
 	a := pastAttributes(v.user, pastResource, namespace)
 	allowed, err := v.may(ctx, a)
-	if err != nil || allowed {
+	switch {
+	case err != nil || allowed:
 		return err
+	case namespace == "" || namespace == metav1.NamespaceDefault: // the user may have forgotten the flag
+		return refusal(http.StatusForbidden, "%v, or pass -n with a namespace in which you have that role", forbidden(a))
 	}
-	return refusal(http.StatusForbidden, "%v, or pass -n with a namespace in which you have that role", forbidden(a))
+	return forbidden(a)
 }
 
 func listAttributes(who user.Info, a area) authorizer.AttributesRecord {
