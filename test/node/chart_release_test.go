@@ -51,7 +51,7 @@ func newHelmRelease(t *testing.T, n *rig.Node, namespace string) *helmRelease {
 // install follows the manual, with more values. All members must fit on the node.
 func (r *helmRelease) install(values string) {
 	r.Helper()
-	file := r.namespace + ".yaml"
+	file := r.namespace + "-values.yaml" // keelson.yaml is the release's manifest for krew
 	r.node.Write(r, file, "antiAffinity: preferred\nresources: {requests: {cpu: 10m, memory: 64Mi}}\n"+values)
 	step := rig.Replace(r.steps("Run keelson in Kubernetes with Helm")[0], " dist/", " /dist/")
 	r.run(step[0] + " --values " + file)
