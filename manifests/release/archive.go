@@ -111,11 +111,12 @@ func (r *release) macOSArchive(arch string) error {
 	return r.writeArchive(fmt.Sprintf("keelsonctl-%s-%s", r.version, macOS(arch)), entries)
 }
 
-// archive packs the programs with the files for systemd, for an installation by hand.
+// archive packs the programs with the files for systemd and the history service, for an installation by hand.
 func (r *release) archive(arch string) error {
 	entries := append([]entry{{name: "keelson", mode: 0o755, from: filepath.Join(r.bin(arch), "keelson")}}, r.toolEntries(linux(arch))...)
 	for _, folder := range []struct{ in, name string }{
-		{filepath.Join(r.root, "manifests"), "systemd"}, {r.root, "docs"}, {r.out, "man"}, {r.out, "completions"},
+		{filepath.Join(r.root, "manifests"), "systemd"}, {r.root, "manifests/history"}, {r.root, "docs"},
+		{r.out, "man"}, {r.out, "completions"},
 	} {
 		files, err := filesBelow(folder.in, folder.name)
 		if err != nil {

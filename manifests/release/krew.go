@@ -39,7 +39,8 @@ spec:
     Restores deleted objects, reverts changes, and shows who has changed what,
     from the history that the datastore keelson keeps.
   caveats: |
-    keelson must run in Pods, and you need the permission to exec in them.
+    The cluster needs keelson's history service, unless keelson runs in Pods
+    and you have the permission to exec in them.
     The builds for macOS are untested.
   platforms:
 `
