@@ -13,8 +13,8 @@ import (
 )
 
 // TestFirstCluster takes the path that the README shows a new user: three members with TLS, a control plane on them,
-// encrypted backups in S3, a rehearsal, and a restore to a point in time. A fourth node is the workstation, the S3
-// server and the control plane.
+// the history service, encrypted backups in S3, a rehearsal, and a restore to a point in time. A fourth node is the
+// workstation, the S3 server and the control plane.
 func TestFirstCluster(t *testing.T) {
 	t.Parallel()
 	c := rig.Boot(t, 3)
@@ -25,6 +25,7 @@ func TestFirstCluster(t *testing.T) {
 	bootstrapByManual(t, members, workstation)
 	workstation.Run(t, "cp apiserver-etcd-client.crt /share/server.crt; cp apiserver-etcd-client.key /share/server.key")
 	initOnExternal(t, workstation)
+	serveHistoryOfUnits(t, workstation)
 	backUpByManual(t, members, workstation)
 
 	workstation.Run(t, "kubectl create configmap kept")

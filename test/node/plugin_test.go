@@ -22,12 +22,18 @@ func newUser(t *testing.T, n *rig.Node, kubeconfig string) user {
 	t.Helper()
 	n.Run(t, `useradd --create-home alice
 install -d -o alice ~alice/.kube
-install -o alice -m 600 `+kubeconfig+` ~alice/.kube/config
 install -o alice /dist/keelson-*-linux-amd64.tar.gz ~alice/`)
 	u := user{t, n}
-	u.fails("Permission denied", "cat /etc/kubernetes/pki/etcd/healthcheck-client.key")
+	u.become(kubeconfig)
+	u.fails("Permission denied", "cat /etc/kubernetes/pki/apiserver-etcd-client.key")
 	u.run(guide.Read(t, "docs/kubectl-plugin.md").Steps(t, "Install the plugin")[0]...)
 	return u
+}
+
+// become replaces the user's kubeconfig by a copy of another one.
+func (u user) become(kubeconfig string) {
+	u.Helper()
+	u.node.Run(u, "install -o alice -m 600 "+kubeconfig+" ~alice/.kube/config")
 }
 
 func (u user) script(commands ...string) string {
@@ -147,6 +153,7 @@ kubectl config set-context tenant --cluster tenant --user kubernetes-super-admin
 	u.fails("has no Pod with the labels", "kubectl keelson undelete ns/shop --apply --context tenant")
 	// This Pod has the datastore of the management cluster itself.
 	u.fails("does not run on this store", "kubectl keelson undelete ns/shop --apply --context tenant --pod etcd-n1 --pod-context management")
+	serveHistoryOfTenant(u)
 
 	r.run("kubectl -n keelson create quota down --hard=pods=0", "kubectl -n keelson delete pod keelson-0")
 	n.Wait(t, u.script(kubectl+" get --raw /readyz/etcd"))

@@ -99,7 +99,7 @@ func initOnExternal(t *testing.T, n *rig.Node) {
 	t.Helper()
 	n.Run(t, `install -D /share/ca.crt /etc/kubernetes/pki/etcd/ca.crt
 install /share/server.crt /etc/kubernetes/pki/apiserver-etcd-client.crt
-install /share/server.key /etc/kubernetes/pki/apiserver-etcd-client.key`)
+install -m 600 /share/server.key /etc/kubernetes/pki/apiserver-etcd-client.key`)
 	const initConfiguration = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n---\n"
 	n.Write(t, "external.yaml", n.Adapt(initConfiguration+n.Run(t, "cat /manifests/kubeadm/external.yaml")))
 	n.Follow(t, guide.Read(t, "docs/kube-apiserver.md").Steps(t, "keelson on other machines")...)

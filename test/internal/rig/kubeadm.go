@@ -57,8 +57,7 @@ func Kubeadm(t testing.TB, nodes int, store Store) *Cluster {
 func (n *Node) PrepareKubeadm(t testing.TB, store Store) {
 	t.Helper()
 	n.Run(t, "ln -s /dist/linux-amd64/{keelsonctl,etcdctl,etcdutl} /usr/local/bin/; mkdir /etc/kubernetes/patches")
-	n.Run(t, "ctr --namespace k8s.io images import "+ImageTar)
-	n.Run(t, "ctr --namespace k8s.io images tag docker.io/library/etcd:"+Tag+" "+KeelsonImage)
+	n.ImportImage(t)
 	configuration := n.Run(t, "cat /manifests/kubeadm/local.yaml")
 	if store == Keelson {
 		n.Run(t, "cp /manifests/kubeadm/patches/etcd+strategic.yaml /etc/kubernetes/patches/")
@@ -66,6 +65,13 @@ func (n *Node) PrepareKubeadm(t testing.TB, store Store) {
 		configuration, _, _ = strings.Cut(configuration, "\netcd:")
 	}
 	n.Write(t, "local.yaml", n.Adapt(configuration))
+}
+
+// ImportImage gives the node the release's image as KeelsonImage.
+func (n *Node) ImportImage(t testing.TB) {
+	t.Helper()
+	n.Run(t, "ctr --namespace k8s.io images import "+ImageTar)
+	n.Run(t, "ctr --namespace k8s.io images tag docker.io/library/etcd:"+Tag+" "+KeelsonImage)
 }
 
 // Adapt adds to a configuration of kubeadm what this node needs. It must have an InitConfiguration, and end with the
