@@ -4,6 +4,7 @@
 package undo
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -121,4 +122,41 @@ func (p *planner) noteHiddenDependents(s *Step) {
 		p.plan.ClosedTypes = append(p.plan.ClosedTypes, closed)
 	}
 	p.plan.Incomplete = slices.Compact(p.plan.Incomplete)
+}
+
+// RegainedSecrets returns the Secrets that a reverted workload would need, and does not need now.
+func (s *Step) RegainedSecrets() []string {
+	if s.Action != Revert || !s.isWorkload() {
+		return nil
+	}
+	wanted, errWanted := s.Wanted()
+	now, errNow := s.Now()
+	if errWanted != nil || errNow != nil {
+		return nil // its write reports that
+	}
+	needed := secretsIn(now.Object["spec"])
+	regained := slices.DeleteFunc(secretsIn(wanted.Object["spec"]), func(name string) bool { return slices.Contains(needed, name) })
+	slices.Sort(regained)
+	return slices.Compact(regained)
+}
+
+// secretReferences are the fields of a Pod's spec that refer to a Secret.
+var secretReferences = []string{"secret", "secretRef", "secretKeyRef", "nodePublishSecretRef"}
+
+// secretsIn returns the Secrets without which the Pods of a spec can't start.
+func secretsIn(value any) (names []string) {
+	list, _ := value.([]any)
+	for _, element := range list {
+		names = append(names, secretsIn(element)...)
+	}
+	object, _ := value.(map[string]any)
+	for field, inner := range object {
+		ref, isObject := inner.(map[string]any)
+		if isObject && slices.Contains(secretReferences, field) && ref["optional"] != true {
+			name, _ := cmp.Or(ref["secretName"], ref["name"]).(string)
+			names = append(names, name)
+		}
+		names = append(names, secretsIn(inner)...)
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }

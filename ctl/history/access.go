@@ -38,14 +38,19 @@ func CheckCreated(namespace string, p versions.Period) error {
 
 // checkCreation is CheckCreated for a state. A list of writes is still right, so it only gets a warning.
 func (o *Reader) checkCreation(q versions.Query, p versions.Period) error {
-	err := CheckCreated(q.Namespace, p)
-	switch {
-	case err == nil, q.Since == versions.Moment{}:
-		return nil
-	case q.Since == q.Until:
-		return err
+	isState := q.Since == q.Until && q.Since != versions.Moment{}
+	if isState {
+		return CheckCreated(q.Namespace, p)
 	}
-	o.warnOnce(fmt.Sprintf("the namespace %q was created at revision %d. If an earlier namespace had that name, its history is hidden",
-		q.Namespace, p.NamespaceCreated))
+	o.WarnOfCreation(q, p)
 	return nil
+}
+
+// WarnOfCreation warns if the user has asked for writes from before the namespace was created.
+func (o *Reader) WarnOfCreation(q versions.Query, p versions.Period) {
+	if q.Since == (versions.Moment{}) || p.Since >= p.NamespaceCreated {
+		return
+	}
+	o.warnOnce(fmt.Sprintf("the namespace %q was only created at revision %d. If an earlier namespace had that name, "+
+		"its history needs the ClusterRole keelson-past-cluster", q.Namespace, p.NamespaceCreated))
 }

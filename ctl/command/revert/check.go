@@ -89,6 +89,9 @@ func (a *applier) dryRun(ctx context.Context, plan *undo.Plan, steps []*undo.Ste
 			if d.Action == undo.Create {
 				write = creator.create
 			}
+			if !dry.checkSecrets(ctx, &d.Step) {
+				return nil
+			}
 			switch err := write(ctx, &d.Step); {
 			case a.scope.IsConfined && isRefusedByRBAC(err):
 				d.NeedAdministrator("you lack a permission (" + oneLine(err) + ")")

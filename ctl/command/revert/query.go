@@ -97,6 +97,7 @@ func (p *planInput) search(ctx context.Context, s versions.Selection, since vers
 	}
 	maps.DeleteFunc(res.found, func(_ string, l *links) bool { return !l.isDeleted && !l.isPending && !assumesAll })
 	p.WarnOfGap(res.Period)
+	p.WarnOfCreation(q, res.Period)
 	if res.covered() && !res.Exact() {
 		return nil, history.Inexact(res.Period)
 	}
