@@ -40,12 +40,28 @@ func (v *view) hiddenDependents(ctx context.Context, s versions.Selection) (map[
 	hidden := map[types.UID][]string{}
 	holders := all.aboveWorkloads()
 	for uid, dependent := range all {
-		for _, owner := range all.ownersAfter(uid, v.request.Owners, holders[uid]) {
-			isTold, err := v.isHiddenBelow(ctx, dependent, all[owner])
+		if len(dependent.owners) == 0 {
+			continue
+		}
+		isOpen, err := v.isOpen(ctx, v.areaOf(dependent.key))
+		if err != nil {
+			return nil, err
+		}
+		if isOpen {
+			continue
+		}
+		// Many add-ons keep a record below each Pod, and nobody misses those. So indirect owners count only if a PVC or
+		// a Pod would go, too.
+		owners := dependent.owners
+		if _, isHolder := holders[uid]; isHolder {
+			owners = all.ancestors(uid)
+		}
+		resource := cli.ResourceName(dependent.key.Group, dependent.key.Resource)
+		for owner, last := range owners {
+			isTold, err := v.isTold(ctx, all, owner, last)
 			if err != nil {
 				return nil, err
 			}
-			resource := cli.ResourceName(dependent.key.Group, dependent.key.Resource)
 			if isTold && !slices.Contains(hidden[owner], resource) {
 				hidden[owner] = append(hidden[owner], resource)
 			}
@@ -54,21 +70,22 @@ func (v *view) hiddenDependents(ctx context.Context, s versions.Selection) (map[
 	return hidden, nil
 }
 
-// isHiddenBelow says whether the user may read an owner, and not its dependent. The user knows the UIDs of hidden
-// owners from references, and must learn nothing by asking for those. An owner outside of the selection is nil.
-func (v *view) isHiddenBelow(ctx context.Context, dependent, owner *linked) (bool, error) {
-	isOpen, err := v.isOpen(ctx, v.areaOf(dependent.key))
+// isTold says whether the user learns of a dependent that an owner has had until a revision. The user knows the UIDs of
+// hidden owners from references, and must learn nothing by asking for those.
+func (v *view) isTold(ctx context.Context, all family, owner types.UID, last int64) (bool, error) {
+	after, isAsked := v.request.Owners[owner]
 	switch {
-	case err != nil || isOpen:
-		return false, err
-	case owner == nil:
+	case !isAsked || last < after:
+		return false, nil
+	case all[owner] == nil: // it is outside of the selection
 		return v.isOpen(ctx, area{"*", "*", ""})
 	}
-	return v.isOpen(ctx, v.areaOf(owner.key))
+	return v.isOpen(ctx, v.areaOf(all[owner].key))
 }
 
-// narrowToOwners returns the selection in which dependents are searched. Unlike narrow, it keeps the closed resources.
-func (v *view) narrowToOwners(ctx context.Context, s versions.Selection, since versions.Moment) (versions.Selection, error) {
+// searchedForDependents returns the selection in which dependents are searched. Unlike narrow, it keeps the closed
+// resources.
+func (v *view) searchedForDependents(ctx context.Context, s versions.Selection, since versions.Moment) (versions.Selection, error) {
 	own := versions.Query{Selection: versions.Selection{Prefix: v.prefix, Namespace: v.request.Namespace}, Since: since}
 	if s.Has(secrets.Group, secrets.Plural) || own.Namespace == "" {
 		own.Resource = &secrets
@@ -83,7 +100,7 @@ func (v *view) narrowToOwners(ctx context.Context, s versions.Selection, since v
 func (v *view) readFamily(ctx context.Context, s versions.Selection) (all family, err error) {
 	first := slices.Min(append(slices.Collect(maps.Values(v.request.Owners)), v.source.newest))
 	q := versions.Query{Since: versions.Moment{Revision: max(first, 1)}, Detail: versions.Links}
-	if q.Selection, err = v.narrowToOwners(ctx, s, q.Since); err != nil {
+	if q.Selection, err = v.searchedForDependents(ctx, s, q.Since); err != nil {
 		return nil, err
 	}
 	all = family{}
@@ -108,38 +125,21 @@ func (v *view) readFamily(ctx context.Context, s versions.Selection) (all family
 }
 
 // aboveWorkloads returns the objects with which a PVC or a Pod would be deleted.
-func (all family) aboveWorkloads() map[types.UID]bool {
-	above := map[types.UID]bool{}
+func (all family) aboveWorkloads() map[types.UID]int64 {
+	var workloads []types.UID
 	for uid, o := range all {
 		if isOf(o.key, pvcs) || isOf(o.key, registry.Resource{Plural: undo.Pods}) {
-			for ancestor := range all.ancestors(uid) {
-				above[ancestor] = true
-			}
+			workloads = append(workloads, uid)
 		}
 	}
-	return above
+	return all.ancestors(workloads...)
 }
 
-// ownersAfter returns those of some owners that an object has had at or after their revisions. Indirect owners count
-// only if that is asked for: many add-ons keep a record below each Pod, and nobody misses those.
-func (all family) ownersAfter(uid types.UID, asked map[types.UID]int64, indirect bool) (found []types.UID) {
-	owners := all[uid].owners
-	if indirect {
-		owners = all.ancestors(uid)
-	}
-	for owner, last := range owners {
-		if after, isAsked := asked[owner]; isAsked && last >= after {
-			found = append(found, owner)
-		}
-	}
-	return found
-}
-
-// ancestors returns the direct and indirect owners of an object, each with the last revision at which it owned
+// ancestors returns the direct and indirect owners of some objects, each with the last revision at which it owned
 // something on the way. Owners can form a cycle.
-func (all family) ancestors(uid types.UID) map[types.UID]int64 {
+func (all family) ancestors(uids ...types.UID) map[types.UID]int64 {
 	found := map[types.UID]int64{}
-	queue := []types.UID{uid}
+	queue := slices.Clone(uids)
 	for i := 0; i < len(queue); i++ {
 		if all[queue[i]] == nil {
 			continue
