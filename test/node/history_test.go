@@ -25,7 +25,7 @@ func TestHistoryService(t *testing.T) {
 	n := encryptedKubeadm(t)
 	page := guide.Read(t, historyPage)
 	u := newOwner(t, n, "local.yaml")
-	u.fails("history service", "kubectl keelson get deployments -n shop")
+	u.fails("it is not installed", "kubectl keelson get deployments -n shop")
 
 	// The Pod of a wrong image never gets ready. The right image must replace it all the same.
 	n.Run(t, unpackHistoryManifests)
