@@ -13,4 +13,10 @@
 // point in time, four of ten are updated and one of ten is replaced, in rounds that each end with a compaction
 // (pods.go). So half of each page comes from the history, out of several compactions. Both servers then list all Pods
 // in turn, without gzip, and kube-apiserver from its cache (lists.go).
+//
+//	go run ./cmd/pastbench -undo -rounds 5
+//
+// With -undo, it deletes the ConfigMaps of a namespace instead, and measures how long "kubectl keelson" takes to
+// restore them: through the relay, and through the history service as an administrator and as the namespace's owner
+// (undo.go).
 package main

@@ -22,11 +22,13 @@ import (
 
 // bench is one run.
 type bench struct {
-	pods, deployments, compactions, rounds int
+	pods, deployments, compactions, rounds, crds int
+	undo                                         bool
 
-	dir, keelsonctl string
-	cluster         *controlplane.Cluster
-	store           *clientv3.Client
+	dir, repository     string
+	keelsonctl, kubectl string
+	cluster             *controlplane.Cluster
+	store               *clientv3.Client
 }
 
 func main() {
@@ -34,7 +36,9 @@ func main() {
 	flag.IntVar(&b.pods, "pods", 50000, "Pods in the lists")
 	flag.IntVar(&b.deployments, "deployments", 200, "Deployments whose rollouts make the Events")
 	flag.IntVar(&b.compactions, "compactions", 24, "compactions since the moment; kube-apiserver makes 24 in two hours")
-	flag.IntVar(&b.rounds, "rounds", 3, "lists of each kind; medians are printed")
+	flag.IntVar(&b.rounds, "rounds", 3, "lists or undos of each kind; medians are printed")
+	flag.BoolVar(&b.undo, "undo", false, "measure the undo of a namespace, instead of Events and lists")
+	flag.IntVar(&b.crds, "crds", 200, "CRDs in the cluster, with -undo")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := b.run(ctx)
@@ -48,7 +52,7 @@ func main() {
 func say(format string, args ...any) { fmt.Fprintf(os.Stderr, "pastbench: "+format+"\n", args...) }
 
 func (b *bench) run(ctx context.Context) (err error) {
-	if flag.NArg() > 0 || min(b.pods, b.deployments, b.compactions, b.rounds) < 1 {
+	if flag.NArg() > 0 || min(b.pods, b.deployments, b.compactions, b.rounds, b.crds) < 1 {
 		return errors.New("no arguments are taken, and every number must be above zero")
 	}
 	if b.dir, err = os.MkdirTemp("", "keelson-pastbench-"); err != nil {
@@ -63,6 +67,9 @@ func (b *bench) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { _ = b.store.Close() }() // all requests were answered
+	if b.undo {
+		return b.measureUndos(ctx)
+	}
 	if err := b.measureEvents(ctx); err != nil {
 		return err
 	}
@@ -91,6 +98,8 @@ func (b *bench) start(ctx context.Context) error {
 	if b.keelsonctl, err = builder.Keelsonctl(ctx, filepath.Join(b.dir, "bin")); err != nil {
 		return err
 	}
+	b.repository = builder.RepoDir()
+	b.kubectl = plan.Kubernetes.Kubectl
 	say("Kubernetes %s", plan.Kubernetes.Version)
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()

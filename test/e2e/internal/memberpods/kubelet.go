@@ -39,6 +39,7 @@ const killedCode = 137
 
 // Kubelet runs keelsonctl for the Pods of the members.
 type Kubelet struct {
+	cluster    *controlplane.Cluster
 	keelsonctl string
 	variables  map[string][]string // by the name of a Pod
 	server     *http.Server
@@ -46,6 +47,7 @@ type Kubelet struct {
 	mu      sync.Mutex
 	running map[*os.Process]bool
 	started int
+	service string // the address at which the history service listens
 }
 
 // Start creates the Pods in kube-system, and serves pods/exec until Stop. It also links kubectl-keelson beside
@@ -55,7 +57,7 @@ func Start(ctx context.Context, cluster *controlplane.Cluster, keelsonctl string
 	if err != nil && !errors.Is(err, os.ErrExist) {
 		return nil, err
 	}
-	k := &Kubelet{keelsonctl: keelsonctl, variables: map[string][]string{}, running: map[*os.Process]bool{}}
+	k := &Kubelet{cluster: cluster, keelsonctl: keelsonctl, variables: map[string][]string{}, running: map[*os.Process]bool{}}
 	for _, m := range cluster.Store().Members() {
 		name := "etcd-" + m.Name()
 		k.variables[name] = variables(append([]string{"--endpoints=" + m.ClientURL()}, cluster.Store().ToolFlags()...))
@@ -73,6 +75,7 @@ func Start(ctx context.Context, cluster *controlplane.Cluster, keelsonctl string
 	}
 	routes := http.NewServeMux()
 	routes.HandleFunc("/exec/kube-system/{pod}/etcd", k.serveExec)
+	routes.HandleFunc("/portForward/kube-system/"+servicePod, k.servePortForward)
 	k.server = &http.Server{Handler: routes, ReadHeaderTimeout: time.Minute}
 	go func() { _ = k.server.Serve(tls.NewListener(listener, secure)) }() // it ends with Stop
 
