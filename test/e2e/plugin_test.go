@@ -219,9 +219,8 @@ func pluginReadsInBulk(l laptop) {
 
 func pluginNeedsExec(l laptop) {
 	l.kubectl("create serviceaccount viewer -n shop")
-	kubeconfig := l.copyKubeconfig()
-	l.kubectl("config set-credentials viewer --kubeconfig " + kubeconfig + " --token " + l.kubectl("create token viewer -n shop"))
-	l.kubectl("config set-context --current --user viewer --kubeconfig " + kubeconfig)
+	kubeconfig := filepath.Join(l.TempDir(), "config")
+	check(l.T, memberpods.WriteKubeconfig(l.Context(), l.cluster, kubeconfig, "shop", "viewer"))
 	get := "get cm -n shop --kubeconfig " + kubeconfig
 	awaitPermission := func(request string) {
 		eventually(l.T, "the permission to "+request, func() error {
@@ -292,13 +291,7 @@ func pluginReconnects(l laptop) {
 	ui, err := proc.Start(proc.Spec{Name: "ui", Binary: l.ctl, Args: args, Env: []string{"KUBECONFIG=" + kubeconfig}, LogPath: log})
 	check(l.T, err)
 	defer func() { check(l.T, ui.Kill()) }() // its relays must end without a word from it
-	var url string
-	eventually(l.T, "the URL of the UI", func() error {
-		if url = regexp.MustCompile(`http://\S+`).FindString(ui.LogTail(10)); url == "" {
-			return fmt.Errorf("the UI has printed %q", ui.LogTail(10))
-		}
-		return nil
-	})
+	url := awaitOutput(l.T, ui, `http://\S+`)
 	check(l.T, os.WriteFile(kubeconfig, nil, 0o600)) // the UI stays with the cluster that it was started on
 
 	// A relay is restarted after a pause, so each step gets further attempts.
@@ -315,6 +308,18 @@ func pluginReconnects(l laptop) {
 		change := l.get(url + "api/change?namespace=shop&object=configmaps/settings&revision=" + revision)
 		return containsAll(change, "mode: second", "kubectl keelson revert configmaps/settings", "--as=root", "--context=", "--kubeconfig=")
 	})
+}
+
+// awaitOutput returns the first match of a pattern in the last lines that a process has printed.
+func awaitOutput(t *testing.T, process *proc.Process, pattern string) (found string) {
+	t.Helper()
+	eventually(t, pattern+" from "+process.Name(), func() error {
+		if found = regexp.MustCompile(pattern).FindString(process.LogTail(10)); found == "" {
+			return fmt.Errorf("it has printed %q", process.LogTail(10))
+		}
+		return nil
+	})
+	return found
 }
 
 func containsAll(text string, parts ...string) error {
@@ -341,20 +346,26 @@ func (l laptop) get(url string) string {
 	return string(body)
 }
 
-// pluginPassesOverMember leaves the deleted object only in the history of one member, and stops another member.
-func pluginPassesOverMember(l laptop) {
-	l.kubectl("delete cm/settings -n shop")
-	l.compact()
-	members := l.cluster.Store().Members()
-	check(l.T, members[0].Stop(l.Context()))
-	histories, err := filepath.Glob(filepath.Join(members[0].DataDir(), "member", "*", "keelson.db-history*"))
+// removeHistory restarts a member without its history.
+func (l laptop) removeHistory(member *controlplane.Member) {
+	l.Helper()
+	check(l.T, member.Stop(l.Context()))
+	histories, err := filepath.Glob(filepath.Join(member.DataDir(), "member", "*", "keelson.db-history*"))
 	if err != nil || len(histories) == 0 {
 		l.Fatalf("the history is in %q: %v", histories, err)
 	}
 	for _, path := range histories {
 		check(l.T, os.RemoveAll(path))
 	}
-	check(l.T, members[0].Start(l.Context()))
+	check(l.T, member.Start(l.Context()))
+}
+
+// pluginPassesOverMember leaves the deleted object only in the history of one member, and stops another member.
+func pluginPassesOverMember(l laptop) {
+	l.kubectl("delete cm/settings -n shop")
+	l.compact()
+	members := l.cluster.Store().Members()
+	l.removeHistory(members[0])
 	check(l.T, members[1].Kill())
 	eventually(l.T, "a leader", func() error {
 		_, err := l.cluster.Store().Leader(l.Context())

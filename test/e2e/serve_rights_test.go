@@ -250,6 +250,12 @@ func canI(t *testing.T, u *apiUser, q accessRequest, cache string) bool {
 		}
 		return stdout == "yes\n"
 	}
+	return selfReview(t, u, q)
+}
+
+// selfReview sends a SelfSubjectAccessReview.
+func selfReview(t *testing.T, u *apiUser, q accessRequest) bool {
+	t.Helper()
 	client, err := kubernetes.NewForConfig(configOf(t, u.kubeconfig))
 	check(t, err)
 	review := &authorizationv1.SelfSubjectAccessReview{}
@@ -417,6 +423,7 @@ func (d *delegation) checkCredentials(t *testing.T) {
 		{"a front proxy's headers", nobody, remote, http.StatusForbidden},
 		{"a front proxy's headers and a certificate", withCertificate(t, pkix.Name{CommonName: "front-proxy-client"}, "ca", later), remote, http.StatusForbidden},
 		{"impersonation of a user", nobody, []string{"Impersonate-User", reader.name}, http.StatusForbidden},
+		{"impersonation by a user with rights", reader, []string{"Impersonate-User", nobody.name}, http.StatusForbidden},
 		{"impersonation of a group", nobody, []string{"impersonate-group", "system:masters"}, http.StatusForbidden},
 	} {
 		code, text := c.u.get(t, d.then+"/api/v1/namespaces/north/configmaps", c.headers...)
