@@ -229,10 +229,7 @@ func (p *markedPast) bindVolumes(namespace string) {
 		claim = p.marker()
 		reserve(volume, namespace, claim)
 		p.bindings = append(p.bindings, binding{volume, namespace, applyPVC(claim, volume).revision})
-		eventually(p.T, "the binding of a PVC", func() error {
-			applyPVC(claim, volume) // after a conflict, the controller would only retry in 15 seconds
-			return containsAll(p.kubectl("get pvc/"+claim+" -o jsonpath={.status.phase} -n "+namespace), "Bound")
-		})
+		p.awaitBound(namespace, claim)
 		p.leftVolume = volume
 	}
 	p.kubectl("delete pvc/" + claim + " -n " + namespace)

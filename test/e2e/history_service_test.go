@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
 	"keelson.io/keelson/ctl/service"
@@ -208,7 +209,7 @@ func serviceLeavesPVToAdministrator(s selfService) {
 		s.Fatalf("the output has no command for the administrator:\n%s", out)
 	}
 	s.keelsonctl(strings.Replace(printed[1], "--dry-run", "--apply", 1), 0, "configmaps/settings created")
-	s.kubectl("wait pvc/data -n disk --for=jsonpath={.status.phase}=Bound --timeout=120s")
+	s.awaitBound("disk", "data")
 	s.has("pvc/data -n disk", "{.spec.volumeName}", "disk")
 }
 
@@ -240,7 +241,16 @@ func (s selfService) createBoundPVC(namespace, policy, metadata string) {
 ---
 {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, %[3]s},
   spec: {storageClassName: %[1]s, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}`, namespace, policy, metadata))
-	s.kubectl("wait pvc/data --for=jsonpath={.status.phase}=Bound --timeout=120s -n " + namespace)
+	s.awaitBound(namespace, "data")
+}
+
+// awaitBound keeps changing a PVC until it is bound. After a conflict, the controller would only retry in 15 seconds.
+func (o operator) awaitBound(namespace, claim string) {
+	o.Helper()
+	eventually(o.T, "the binding of a PVC", func() error {
+		annotate := fmt.Sprintf("annotate pvc/%s -n %s try=%d --overwrite -o jsonpath={.status.phase}", claim, namespace, time.Now().UnixNano())
+		return containsAll(o.kubectl(annotate), "Bound")
+	})
 }
 
 // serviceNamesHiddenType has ConfigMaps that own Cranes, which the role admin can't list.
@@ -260,8 +270,8 @@ func serviceNamesHiddenType(s selfService) {
 	}
 	createOwnerOfCrane("tower")
 	s.kubectl("create configmap plain -n yard")
-	s.kubectl("delete cm/tower cm/plain -n yard")
-	s.kubectl("wait crane/hidden-tower --for=delete --timeout=120s -n yard")
+	// The garbage collector would take half a minute to learn of the CRD.
+	s.kubectl("delete cm/tower cm/plain crane/hidden-tower -n yard --ignore-not-found")
 	o.keelsonctl("undelete cm/plain -n yard --apply", 0, "configmaps/plain created")
 	o.keelsonctl("undelete crane/tower -n yard", 1, `cannot list resource "cranes"`)
 	wantStop("undelete cm/tower -n yard --apply")
@@ -281,7 +291,10 @@ func serviceIsShared(s selfService) {
 	hog := s.newOwner("hog", "keelson-past")
 	other := s.newOwner("other", "keelson-past")
 	for n := range 16 { // more than the buffers on the way hold
-		s.create("hog", fmt.Sprintf("{apiVersion: v1, kind: ConfigMap, metadata: {name: c%d}, data: {a: %s}}", n, strings.Repeat("a", 900<<10)))
+		large := newConfigMap(fmt.Sprint("large-", n))
+		large.Data = map[string]string{"a": strings.Repeat("a", 900<<10)}
+		_, err := s.cluster.Client().CoreV1().ConfigMaps("hog").Create(s.Context(), large, metav1.CreateOptions{})
+		check(s.T, err)
 	}
 	config := configOf(s.T, hog.kubeconfig)
 	config.TLSClientConfig = rest.TLSClientConfig{CAFile: pkiFile("ca.crt")}
