@@ -38,7 +38,8 @@ var printedCommand = regexp.MustCompile(`"((?:keelsonctl|kubectl) [^"]* -[^"]*)"
 // tryAdvice runs each command that c has printed. Those that write become dry runs, so the next check of the dumps
 // also shows that the others have changed nothing.
 func (c *command) tryAdvice(r *round) {
-	for text := range strings.Lines(c.stderr.String()) {
+	said := commandForAdministrator.ReplaceAllString(c.stderr.String(), "") // cureLacks runs that one
+	for text := range strings.Lines(said) {
 		var named []string
 		if _, list, isHint := strings.Cut(strings.TrimSpace(text), "Left out here: "); isHint {
 			list, _, _ = strings.Cut(list, " and ")
@@ -91,7 +92,8 @@ func (c *command) tryUndo(r *round, line string, named []string, result string) 
 	for _, name := range named {
 		// The command of another seed may have brought it back meanwhile.
 		isCovered := func(p row) bool {
-			return p.where() == name && slices.Contains([]string{result, "existed", "failed"}, p.Result)
+			isForAdministrator := c.owner != nil && strings.HasPrefix(p.Reason, "it needs an administrator")
+			return p.where() == name && (isForAdministrator || slices.Contains([]string{result, "existed", "failed"}, p.Result))
 		}
 		if !slices.ContainsFunc(plan, isCovered) {
 			r.t.Errorf("%s is not %s by %s:\n%s%v", name, result, line, errs, plan)

@@ -108,6 +108,9 @@ func (s *seed) install() {
 	s.installWidgets()
 	s.installRecords()
 	s.installOperator()
+	if s.owner != nil {
+		s.installOwner()
+	}
 }
 
 const (

@@ -5,6 +5,7 @@ package undo
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -30,6 +31,12 @@ const (
 	revertBy               verb = "revert -A --by MANAGER --since MOMENT"
 	undeleteNamespace      verb = "undelete ns/NAME"
 	undeleteNamespaceSince verb = "undelete ns/NAME --since MOMENT"
+
+	// Only owners run these.
+	undeleteInNamespace verb = "undelete -n NAME --since MOMENT"
+	revertByInNamespace verb = "revert -n NAME --by MANAGER --since MOMENT"
+	undeleteNamed       verb = "undelete OBJECTS -n NAME"
+	revertNamed         verb = "revert OBJECTS -n NAME --to MOMENT"
 )
 
 var wideVerbs = []verb{revertAll, pruneAll, undeleteSince}
@@ -42,10 +49,16 @@ type command struct {
 	verb verb
 	// seeds are those that it is meant for: all of the round, or one.
 	seeds []*seed
+	// owner runs the command, or the administrator if it is nil.
+	owner *owner
+	// named are its OBJECTS.
+	named []key
+	// printed is the command for the administrator that an owner was given. It replaces the verb's words.
+	printed string
 	// flags are added after a stop. excluded are the objects that they take out, in any namespace.
 	flags    string
 	excluded []key
-	// cure has the flags that are added because the history has lost a resource.
+	// cure has the flags that are added because the history has lost a resource, or a type is closed to the owner.
 	cure string
 	// consent has the flag by which the person has agreed to give access back.
 	consent string
@@ -69,6 +82,12 @@ func (c *command) explains(k key) bool {
 	return slices.ContainsFunc(c.rows, func(r row) bool { return r.key() == k && r.Reason != "" })
 }
 
+// says tells whether a message or a reason in the report contains a text.
+func (c *command) says(text string) bool {
+	isReason := slices.ContainsFunc(c.rows, func(r row) bool { return strings.Contains(r.Reason, text) })
+	return isReason || strings.Contains(c.stderr.String(), text)
+}
+
 // hasStopped says whether the command has left steps out because of others.
 func (c *command) hasStopped() bool {
 	return slices.ContainsFunc(c.rows, func(r row) bool { return strings.HasSuffix(r.Reason, "the plan has stopped") })
@@ -87,12 +106,17 @@ func (c *command) wroteNothing() bool {
 // run runs the command as a person would, who does not wait long for a deletion that a Pod holds up.
 func (c *command) run(r *round, wait string) {
 	r.t.Helper()
-	words := strings.NewReplacer("MOMENT", fmt.Sprint("rev:", r.pointInTime), "NAME", c.seeds[0].name, "MANAGER", c.seeds[0].badManager())
-	c.line = words.Replace(string(c.verb)) + " --apply -o json" + c.cure + c.consent + c.flags
+	var objects []string
+	for _, k := range c.named {
+		objects = append(objects, k.resource+"/"+k.name)
+	}
+	words := strings.NewReplacer("MOMENT", fmt.Sprint("rev:", r.pointInTime), "NAME", c.seeds[0].name, "MANAGER", c.seeds[0].badManager(),
+		"OBJECTS", strings.Join(objects, " "))
+	c.line = cmp.Or(c.printed, words.Replace(string(c.verb))+" --apply -o json") + c.cure + c.consent + c.flags
 	if slices.ContainsFunc(c.seeds, func(s *seed) bool { return s.held || s.waits }) {
 		c.line += " --wait " + wait
 	}
-	args := append(strings.Fields(c.line), "--endpoints", r.plane.cluster.Store().ClientURLs()[0], "--kubeconfig", r.plane.cluster.Kubeconfig())
+	args := append(strings.Fields(c.line), c.connectionFlags(r.plane)...)
 	if r.hasCompacted && r.dropsSecrets && !r.lacksBackups {
 		args = append(args, "--fallback", r.plane.backups)
 	}
@@ -118,6 +142,17 @@ func (c *command) run(r *round, wait string) {
 		}
 	}
 	c.tryAdvice(r)
+}
+
+func (c *command) connectionFlags(p *plane) []string {
+	admin := []string{"--kubeconfig", p.cluster.Kubeconfig()}
+	switch {
+	case c.owner != nil:
+		return append([]string{"--kubeconfig", c.owner.kubeconfig}, p.serviceFlags...)
+	case c.printed != "": // it names the service
+		return admin
+	}
+	return append(admin, "--endpoints", p.cluster.Store().ClientURLs()[0])
 }
 
 func (c *command) String() string {

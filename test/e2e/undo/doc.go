@@ -29,13 +29,22 @@
 // They share the wide command, the compaction before it, and whether the member has secrets=0. All follow
 // from a seed's number.
 //
-// In the seeds above 100000, one to three noisy resources overflow a small history before the undo (noise_test.go).
+// In the seeds from 100001 on, one to three noisy resources overflow a small history before the undo (noise_test.go).
 // Each round has other such resources. A command must then pass the five rules, or else write nothing and name what it
 // lacks. In that case, it must pass them with --exclude or with the backups.
+//
+// The seeds from 200001 on are not noisy, but their namespace has an owner, who runs the commands through "keelsonctl
+// serve --delegate" (owner_test.go). The owner has the roles admin and keelson-past there. Most owners may also read
+// old Secrets, and half of them may use the custom resources. The five rules then apply to what the owner may read, and
+// all else must stay untouched. The test works out from its dumps whether a command needs more than the owner has, such
+// as a retained PV or a hidden dependent (lacks_test.go). If so, the command must write nothing and name what it lacks,
+// and must then pass the rules with --exclude, or when the administrator runs it. Otherwise, it may stop only where the
+// administrator's would. The log counts the outcomes in the lines that begin with "owner:".
 //
 //	go test ./undo -timeout 0 -seeds 200    in the directory test/e2e
 //	go test ./undo -seed 17 -v              prints the reports; 17 is in the names of the seed's objects, as s17
 //	go test ./undo -seeds 0 -noisy 64       only noisy seeds, with a round for each kind of noise
+//	go test ./undo -seeds 0 -owners 50      seeds with an owner; add -noisy 0 to skip the noisy ones, and -timeout 0
 //	go test ./undo -etcd -seeds 48          on a running etcd, and on its snapshot and WAL
 //
 // A seed fixes the steps, but not the order of the controllers' writes. A failure may need its whole round.

@@ -188,6 +188,11 @@ func isRetained(volume object) bool {
 	return field[string](volume, "spec.persistentVolumeReclaimPolicy") == "Retain"
 }
 
+func owns(parent, o object) bool {
+	isParent := func(ref metav1.OwnerReference) bool { return ref.UID == parent.GetUID() }
+	return parent != nil && o != nil && slices.ContainsFunc(o.GetOwnerReferences(), isParent)
+}
+
 func hasEnded(job object) bool { return field[string](job, "status.completionTime") != "" }
 
 // item makes the item of a list readable by field.

@@ -110,7 +110,7 @@ func (s *seed) deleteObjects() {
 		s.in(configMaps, "settings"), s.in(secrets, "password"), s.in(services, "web"), s.in(deployments, "web"), s.in(statefulSets, "db"),
 		s.in(jobs, "migrate"), s.in(databases, "orders"), s.in(s.widgets, "left"), s.global(clusterRoles, "reader"),
 	}
-	if s.narrow == none { // a command for one namespace can't bring it back
+	if s.narrow == none && s.owner == nil { // a command for one namespace can't bring it back
 		candidates = append(candidates, key{crds, "", s.widgets})
 	}
 	s.as(s.tool).delete(some(s, candidates...)...)
@@ -124,7 +124,11 @@ func (s *seed) upgrade() {
 		func() { s.redeploy(s.in(deployments, "web"), "{spec: {%s}}", image("web:2")) },
 		func() { s.redeploy(s.in(deployments, "worker"), "{spec: {replicas: 1, %s}}", image("worker:2")) },
 		func() { s.redeploy(s.in(s.widgets, "left"), "{spec: {size: 9, colour: null}}") },
-		func() { s.redeploy(key{namespaces, "", s.name}, "{metadata: {labels: {team: red}}}") },
+		func() {
+			if s.owner == nil || s.oneIn(3) { // an owner can't revert it
+				s.redeploy(key{namespaces, "", s.name}, "{metadata: {labels: {team: red}}}")
+			}
+		},
 		func() {
 			s.redeploy(s.global(clusterRoles, "reader"), "{rules: [{apiGroups: [''], resources: [secrets], verbs: [get]}]}")
 		},

@@ -16,7 +16,7 @@ import (
 // This file has the rounds in which a controller rewrites one to three objects until the history overflows.
 
 const (
-	// lastQuietSeed is the last seed of a round. All later seeds are noisy.
+	// lastQuietSeed is the last seed of a round. The seeds after it are noisy.
 	lastQuietSeed = 100_000
 	// defaultNoisySeeds are enough for both outcomes.
 	defaultNoisySeeds = 2 * roundSize

@@ -24,6 +24,7 @@ var (
 	seeds      = flag.Int("seeds", defaultSeeds, "Number of incidents to draw.")
 	firstSeed  = flag.Uint64("first", 1, "The first of -seeds, so that several processes can share them.")
 	noisySeeds = flag.Int("noisy", defaultNoisySeeds, "Number of further incidents, after which noisy resources overflow the history.")
+	ownerSeeds = flag.Int("owners", 0, "Number of further incidents, which the owner of the namespace undoes.")
 	oneSeed    = flag.Uint64("seed", 0, "Draw only this incident, and print the reports.")
 )
 
@@ -99,6 +100,9 @@ func TestUndo(t *testing.T) {
 		if *oneSeed != 0 {
 			first, last = *oneSeed, *oneSeed
 		}
+		if *ownerSeeds > 0 || last > lastNoisySeed {
+			p.serveHistory(t)
+		}
 		tally := &tally{counts: map[string]int{}}
 		var previous *round
 		runSeeds := func(first, last uint64) {
@@ -121,6 +125,10 @@ func TestUndo(t *testing.T) {
 		if *oneSeed == 0 && !*onEtcd {
 			runSeeds(lastQuietSeed+1, lastQuietSeed+uint64(*noisySeeds))
 			wanted = append(wanted, noiseEvents(*noisySeeds/roundSize)...)
+			runSeeds(lastNoisySeed+1, lastNoisySeed+uint64(*ownerSeeds))
+			if *ownerSeeds > 0 {
+				wanted = append(wanted, ownerIsExact)
+			}
 		}
 		t.Logf("the seeds did:\n%s", tally)
 		for _, what := range wanted {
@@ -193,7 +201,10 @@ func newRound(t *testing.T, p *plane, tally *tally, from, to uint64) *round {
 	if *onEtcd {
 		r.retention = retentions[n/3%2]
 	}
-	if from > lastQuietSeed {
+	switch {
+	case from > lastNoisySeed:
+		r.retention = retentions[n%2] // backups stay with the administrator
+	case from > lastQuietSeed:
 		r.noise = &noises[(n-lastQuietSeed/roundSize)%uint64(len(noises))]
 		r.retention = retentions[0]
 	}
@@ -207,6 +218,9 @@ func newRound(t *testing.T, p *plane, tally *tally, from, to uint64) *round {
 	random.Shuffle(len(shuffled), func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
 	if n%4 == 1 {
 		copy(shuffled, hardIncidents)
+	}
+	if from > lastNoisySeed {
+		shuffled = ownerIncidents(n)
 	}
 	for number := from; number <= to; number++ {
 		r.seeds = append(r.seeds, newSeed(r, number, shuffled[(number-1)%roundSize]))
@@ -231,6 +245,8 @@ type seed struct {
 	narrow                            verb
 	operatorGoesFirst, hasPredecessor bool
 	repair                            *repair // nil: none
+	owner                             *owner  // nil: the administrator undoes the incident
+	guestRole                         string  // the ClusterRole of a guest in the owner's namespace
 
 	bundle    []key // in the order of the installation
 	manifests map[key]object
@@ -282,6 +298,9 @@ func newSeed(r *round, number uint64, what incident) *seed {
 		}
 	}
 	s.drawRenewalAndRepair(newRandom(number, personStream))
+	if number > lastNoisySeed {
+		s.drawOwner(newRandom(number, ownerStream))
+	}
 	return s
 }
 
@@ -318,8 +337,14 @@ func (s *seed) String() string {
 	if s.repair != nil {
 		late = append(late, s.repair.name)
 	}
-	return fmt.Sprintf("-seed %d: deployed by %s; %q, then %q, then %q; undone by %q", s.number, s.tool,
-		names(s.early), s.incident.name, late, slices.DeleteFunc([]verb{s.narrow, s.wide}, func(v verb) bool { return v == none }))
+	wide := s.wide
+	who := "the administrator"
+	if s.owner != nil {
+		wide = s.owner.wide
+		who = fmt.Sprintf("the owner (custom resources: %t, Secrets: %t)", s.owner.hasCustomResources, s.owner.hasOldSecrets)
+	}
+	return fmt.Sprintf("-seed %d: deployed by %s; %q, then %q, then %q; undone by %s with %q", s.number, s.tool,
+		names(s.early), s.incident.name, late, who, slices.DeleteFunc([]verb{s.narrow, wide}, func(v verb) bool { return v == none }))
 }
 
 func (s *seed) perform(activities []activity) {
@@ -383,6 +408,10 @@ func (r *round) run() {
 	if r.compacts {
 		r.plane.compact(r.t)
 	}
+	if r.seeds[0].owner != nil {
+		r.undoAsOwners(now)
+		return
+	}
 	var narrow []*command
 	for _, s := range r.seeds {
 		if s.narrow != none {
@@ -405,6 +434,7 @@ func (r *round) undo(pre dump, commands ...*command) dump {
 	if r.noise != nil {
 		r.cureGaps(pre, commands)
 	}
+	r.cureLacks(pre, commands)
 	r.giveConsent(pre, commands)
 	stopped := slices.DeleteFunc(slices.Clone(commands), func(c *command) bool { return !c.hasStopped() && !c.wroteNothing() })
 	if len(stopped) > 0 {

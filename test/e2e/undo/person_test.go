@@ -21,7 +21,10 @@ func (r *round) removeFinalizers(pre dump) dump {
 		}
 		commands := []*command{{verb: r.wide, seeds: r.seeds}}
 		for _, s := range waiting {
-			if s.narrow != none {
+			switch {
+			case s.owner != nil && s.keepsNamespace(pre):
+				commands = append(commands, s.ownersCommand())
+			case s.owner == nil && s.narrow != none:
 				commands = append(commands, &command{verb: s.narrow, seeds: []*seed{s}})
 			}
 		}
@@ -121,6 +124,9 @@ func (s *seed) guessSettings(now dump) {
 	if now[ns] == nil {
 		s.as(creator).create(manifest("v1", "Namespace", ns, ""))
 		s.replaced = append(s.replaced, ns)
+		if s.owner != nil {
+			s.bindOwner()
+		}
 	}
 	s.as(creator).create(manifest("v1", "ConfigMap", settings, "data: {host: guessed}"))
 	s.replaced = append(s.replaced, settings)

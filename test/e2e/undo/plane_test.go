@@ -48,6 +48,8 @@ type plane struct {
 	backups  string
 	hook     *hook
 	operator *operator
+	// serviceFlags reach "keelsonctl serve --delegate", if it runs.
+	serviceFlags []string
 	// retention is the member's flag --history-retention, or empty for the default.
 	retention string
 	// builtin are the resources that kube-apiserver serves and stores, before there is any CRD.

@@ -50,10 +50,26 @@ func (t *comparison) commandFor(k key) (*seed, *command) {
 	return nil, nil
 }
 
+// covers says whether a command may write an object of its seeds. A named object comes back with its dependents.
+func (t *comparison) covers(c *command, k key) bool {
+	switch {
+	case slices.Contains(c.excluded, key{resource: k.resource, name: k.name}), slices.Contains(c.excluded, key{resource: k.resource}):
+		return false
+	case c.owner != nil && !c.seeds[0].isOpen(k):
+		return false
+	}
+	isNamed := func(named key) bool { return named == k || owns(t.beforeIncident[named], t.beforeIncident[k]) }
+	return c.named == nil || slices.ContainsFunc(c.named, isNamed)
+}
+
 // checkWaiting wants no write while a Release waits for its operator, and a message that names the finalizer.
 func (t *comparison) checkWaiting() {
 	for _, c := range t.commands {
-		if c.code != 1 || !c.wroteNothing() || !strings.Contains(c.stderr.String(), "waits for the finalizer "+finalizer) {
+		isNamed := strings.Contains(c.stderr.String(), "waits for the finalizer "+finalizer)
+		if c.owner != nil && !c.owner.hasCustomResources { // who may only learn the type
+			isNamed = c.says(releases)
+		}
+		if c.code != 1 || !c.wroteNothing() || !isNamed {
 			t.violations = append(t.violations, c.line+" does not stop at the finalizer")
 		}
 	}
@@ -109,12 +125,15 @@ func (t *comparison) checkQuestion() {
 
 func isAccess(k key) bool { return strings.HasSuffix(k.resource, ".rbac.authorization.k8s.io") }
 
-// checkConsent wants the person to have named each role and binding that is back. None of them is in a namespace that
-// an incident deletes, and each change of one takes a permission away.
+// checkConsent wants the person to have named each role and binding that is back, unless it went with its namespace.
+// Each change of one takes a permission away.
 func (t *comparison) checkConsent() {
 	for k, o := range t.post {
-		_, c := t.commandFor(k)
-		isBack := c != nil && isAccess(k) && change(o, t.pre[k]) != ""
+		s, c := t.commandFor(k)
+		if c == nil || k.namespace == s.name && !s.keepsNamespace(t.pre) {
+			continue
+		}
+		isBack := isAccess(k) && change(o, t.pre[k]) != ""
 		if isBack && !strings.Contains(c.consent, k.resource+"/"+k.name) {
 			t.addViolation(k, "it is back without the person's consent")
 		}
@@ -126,7 +145,7 @@ func (t *comparison) checkFirstRun() {
 	for _, k := range t.keys() {
 		s, c := t.commandFor(k)
 		var wanted []map[string]any
-		if c != nil && !slices.Contains(c.excluded, key{resource: k.resource, name: k.name}) {
+		if c != nil && t.covers(c, k) {
 			wanted = t.wanted(s, c.verb, k)
 		}
 		if wanted == nil {
@@ -202,12 +221,12 @@ func (t *comparison) wanted(s *seed, v verb, k key) []map[string]any {
 	isRetainedVolume := k.resource == volumes && isRetained(beforeIncident)
 	isOutOfScope := !wide && k.namespace != s.name && k.resource != namespaces
 	isInDeletedFile := s.incident.name == "delete -f" && k.resource != namespaces
-	isReplaced := v == undeleteSince && slices.Contains(s.replaced, k)
+	isReplaced := (v == undeleteSince || v == undeleteInNamespace) && slices.Contains(s.replaced, k)
 	isNeededByOthers := isRetainedVolume || k.resource == crds
 	mayPrune := v.prunes() && k.resource != pvcs
 	isNewAndStays := before == nil && !mayPrune
 	switch {
-	case v == revertBy:
+	case v == revertBy, v == revertByInNamespace && !isOutOfScope:
 		return t.wantedBy(s, k)
 	case deleted && isNeededByOthers:
 		if wide {
