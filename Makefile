@@ -175,7 +175,8 @@ INTEGRATION_TESTS = TestCallsAsEtcd TestMethods TestReadme TestGiveBack TestUnde
 	TestWatchedSecretsStayInTheMember TestTopGetsNoSecrets TestCostDependsOnTheMistake TestDependentsThroughCRD
 INTEGRATION_FAULTS = TestPartitions TestPower TestSickMember TestStreamsOutlastStall TestWatchesOutlastLostQuorum TestReserveOfOneMember \
 	TestCorruptMemberServesSoundRows TestReadErrorReplacesNoMember
-INTEGRATION_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles TestUndoPlan TestUndoByDefault TestUndoManual TestServe TestDelegated TestPlugin TestUndoUnderKMS
+INTEGRATION_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles TestUndoPlan TestUndoByDefault TestUndoManual TestServe TestDelegated TestPlugin TestUndoUnderKMS \
+	TestHistoryRights TestHistoryService
 INTEGRATION_GUARDS = TestLint TestLintGuard
 
 # With -short, these tests go through only a part of their random cases.
