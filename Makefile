@@ -197,7 +197,7 @@ integration-processes:
 	$(TEST) -short -p 1 -parallel 4 $(INTEGRATION_PACKAGES) $(call only,$(INTEGRATION_TESTS))
 	$(TEST) -short ./test/cluster $(call only,$(INTEGRATION_FAULTS)) -cluster-rounds 1 -power-cuts 1 -sick-rounds 1
 	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short $(LONG) . $(call only,$(INTEGRATION_E2E))
-	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short $(LONG) ./undo -seeds 8
+	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short $(LONG) ./undo -seeds 8 -owners 8
 	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short $(LONG) ./cmd/demo
 
 .PHONY: test-race

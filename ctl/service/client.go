@@ -125,10 +125,10 @@ func (s *Source) noteReceived(q *versions.Query, r registry.Resource) {
 	s.route.received[r] = true
 }
 
-// HiddenDependents returns the closed types among the selected ones of which some owners had dependents. The owners are
-// as in a Request.
-func (s *Source) HiddenDependents(ctx context.Context, among versions.Selection, owners map[types.UID]int64) (map[types.UID][]string, error) {
-	hidden := map[types.UID][]string{}
+// Relatives asks about the hidden relatives of some objects, among the selected ones. The owners are as in a Request,
+// and the result has Hidden and Living.
+func (s *Source) Relatives(ctx context.Context, among versions.Selection, owners map[types.UID]int64) (End, error) {
+	all := End{Hidden: map[types.UID][]string{}}
 	for uids := range slices.Chunk(slices.Collect(maps.Keys(owners)), ownersPerCall) {
 		request := Request{Namespace: among.Namespace, Newest: s.Access.Newest, Query: &versions.Query{Selection: among}}
 		request.Owners = map[types.UID]int64{}
@@ -137,11 +137,12 @@ func (s *Source) HiddenDependents(ctx context.Context, among versions.Selection,
 		}
 		end, err := s.route.call(ctx, request, nil)
 		if err != nil {
-			return nil, err
+			return End{}, err
 		}
-		maps.Copy(hidden, end.Hidden)
+		maps.Copy(all.Hidden, end.Hidden)
+		all.Living = append(all.Living, end.Living...)
 	}
-	return hidden, nil
+	return all, nil
 }
 
 // HiddenPending returns the closed types in the namespace that have had a pending deletion since a time.

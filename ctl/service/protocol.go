@@ -59,6 +59,8 @@ type End struct {
 	Period  versions.Period
 	// Hidden has the closed types, such as "widgets.example.com", of which the Owners had dependents.
 	Hidden map[types.UID][]string
+	// Living has those owners of the Owners that still exist in the namespace.
+	Living []types.UID
 	// Pending has the closed types of which an object in the namespace waits for a program's finalizer.
 	Pending []string
 }

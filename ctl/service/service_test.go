@@ -54,7 +54,7 @@ func TestFormat(t *testing.T) {
 		"GapAfter GapUntil Time MaskID Apart" + resource + " Others OthersTime HasUnaskedMember NamespaceCreated Closed" + resource + "}"
 	for value, want := range map[any]string{
 		new(Request): "{Command Namespace Newest Query" + query + " Owners PendingSince Received" + resource + "}",
-		new(Answer):  "{Version" + version + " End{Failure{Code Message} Access" + access + " Period" + period + " Hidden Pending}}",
+		new(Answer):  "{Version" + version + " End{Failure{Code Message} Access" + access + " Period" + period + " Hidden Living Pending}}",
 	} {
 		if got := fieldsOf(reflect.TypeOf(value)); got != want {
 			t.Errorf("%T:\n got %s\nwant %s", value, got, want)
@@ -174,4 +174,11 @@ func TestFollow(t *testing.T) {
 		t.Errorf("got %q, %v", got, err)
 	}
 	wantError(t, source.Follow(t.Context(), everything, 4, nil), "fallen behind")
+}
+
+func TestFollowEndsAtARefusal(t *testing.T) {
+	source := sourceOf(t, Answer{End: &End{Failure: &Failure{Code: http.StatusForbidden, Message: "no role"}}})
+	ctx, cancel := context.WithTimeout(t.Context(), followEvery*followFailures/2)
+	defer cancel()
+	wantError(t, source.Follow(ctx, everything, 10, nil), "no role")
 }

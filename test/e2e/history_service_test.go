@@ -278,6 +278,15 @@ func serviceNamesHiddenType(s selfService) {
 	s.has("cm/tower -n yard --ignore-not-found", "{.kind}", "")
 	o.keelsonctl("undelete cm/tower -n yard --apply --exclude "+cranes, 0, "configmaps/tower created")
 
+	// A hidden owner that still exists stops nothing.
+	s.create("yard", "{apiVersion: undo.example.com/v1, kind: Crane, metadata: {name: boss}}")
+	uid := s.kubectl("get crane/boss -n yard -o jsonpath={.metadata.uid}")
+	s.create("yard", "{apiVersion: v1, kind: ConfigMap, metadata: {name: load, "+
+		"ownerReferences: [{apiVersion: undo.example.com/v1, kind: Crane, name: boss, uid: "+uid+"}]}}")
+	s.kubectl("delete cm/load -n yard")
+	o.keelsonctl("undelete cm/load -n yard --apply", 0, "configmaps/load created")
+	s.has("cm/load -n yard", "{.metadata.ownerReferences[0].uid}", uid)
+
 	// A prune would delete the Crane, and with it the PVC and its disk.
 	then := s.now()
 	createOwnerOfCrane("jib")

@@ -15,6 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/kube"
@@ -67,9 +68,12 @@ func (p *planInput) readHidden(ctx context.Context, needs undo.Present) (err err
 		if !p.scope.IsConfined {
 			among = p.builtin(undo.Secrets, "")
 		}
-		if p.objects.Hidden, err = p.From.HistoryService.HiddenDependents(ctx, among, needs.Owners); err != nil {
+		relatives, err := p.From.HistoryService.Relatives(ctx, among, needs.Owners)
+		if err != nil {
 			return fmt.Errorf("can't check whether the objects have owned others that you may not read: %w", err)
 		}
+		p.objects.Hidden = relatives.Hidden
+		p.objects.LivingOwners = relatives.Living
 	}
 	if !p.scope.IsConfined {
 		return nil
@@ -88,6 +92,14 @@ func (p *planInput) readHidden(ctx context.Context, needs undo.Present) (err err
 		_, err = p.readRelated(ctx, p.Source, versions.Query{Selection: p.facts(undo.PVs), Since: versions.Newest})
 	}
 	return err
+}
+
+// lives implements finder.
+func (a *applier) lives(owner types.UID) bool { return slices.Contains(a.objects.LivingOwners, owner) }
+
+// lives implements finder.
+func (s *storeFinder) lives(owner types.UID) bool {
+	return slices.Contains(s.objects.LivingOwners, owner)
 }
 
 // findFacts returns a PV or a CRD, or nil. If a confined user may not get it, the facts of the plan take its place.

@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -21,6 +23,8 @@ import (
 type finder interface {
 	// Find returns an object, or nil if it does not exist.
 	Find(ctx context.Context, kind schema.GroupVersionKind, namespace, name string) (*unstructured.Unstructured, error)
+	// lives says whether the history service has told that an owner still exists.
+	lives(owner types.UID) bool
 }
 
 // renew returns a deleted object as it can be created, without references to owners. plainStatus says that its status
@@ -48,6 +52,11 @@ func renew(ctx context.Context, now finder, old *unstructured.Unstructured, plai
 func existingOwners(ctx context.Context, now finder, namespace string, refs []metav1.OwnerReference, v *undo.Outcome) (found []metav1.OwnerReference, err error) {
 	for _, ref := range refs {
 		owner, err := now.Find(ctx, undo.KindOf(ref), namespace, ref.Name)
+		isClosed := apierrors.IsForbidden(err) || errors.Is(err, rpctypes.ErrPermissionDenied)
+		if isClosed && now.lives(ref.UID) {
+			found = append(found, ref)
+			continue
+		}
 		if err != nil {
 			return nil, fmt.Errorf("can't look up the owner %s %s: %w", ref.Kind, ref.Name, err)
 		}

@@ -19,11 +19,13 @@ import (
 )
 
 // An undo that restores or deletes an owner is not whole without its dependents. This file tells the user the types of
-// the hidden ones, and nothing else about them.
+// the hidden ones, and whether the owners of the user's own objects still exist.
 
 // linked is an object with the owners that it has had.
 type linked struct {
 	key registry.Key
+	// lives says that the object exists, and is not being deleted.
+	lives bool
 	// owners has the last revision at which the object had each owner.
 	owners map[types.UID]int64
 }
@@ -31,12 +33,42 @@ type linked struct {
 // family has the objects of a selection by their UIDs.
 type family map[types.UID]*linked
 
-// hiddenDependents returns the closed types that the Owners of the request have owned.
-func (v *view) hiddenDependents(ctx context.Context, s versions.Selection) (map[types.UID][]string, error) {
+// tellRelatives sets the result of a request with Owners.
+func (v *view) tellRelatives(ctx context.Context, s versions.Selection) error {
 	all, err := v.readFamily(ctx, s)
 	if err != nil {
-		return nil, err
+		return err
 	}
+	if v.result.Living, err = v.livingOwners(ctx, all); err != nil {
+		return err
+	}
+	v.result.Hidden, err = v.hiddenDependents(ctx, all)
+	return err
+}
+
+// livingOwners returns the existing objects to which the Owners of the request refer. The user has read those
+// references, and needs to know whether a restored object can keep them.
+func (v *view) livingOwners(ctx context.Context, all family) ([]types.UID, error) {
+	living := map[types.UID]bool{}
+	for uid := range v.request.Owners {
+		if all[uid] == nil || len(all[uid].owners) == 0 {
+			continue
+		}
+		isOpen, err := v.isOpen(ctx, v.areaOf(all[uid].key))
+		if err != nil {
+			return nil, err
+		}
+		for owner := range all[uid].owners {
+			if isOpen && all[owner] != nil && all[owner].lives {
+				living[owner] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(living)), nil
+}
+
+// hiddenDependents returns the closed types that the Owners of the request have owned.
+func (v *view) hiddenDependents(ctx context.Context, all family) (map[types.UID][]string, error) {
 	hidden := map[types.UID][]string{}
 	holders := all.aboveWorkloads()
 	for uid, dependent := range all {
@@ -115,6 +147,7 @@ func (v *view) readFamily(ctx context.Context, s versions.Selection) (all family
 		last := version.Next - 1
 		if version.Next == 0 {
 			last = math.MaxInt64
+			all[o.UID].lives = o.DeletionTimestamp == nil
 		}
 		for _, ref := range o.OwnerReferences {
 			all[o.UID].owners[ref.UID] = max(all[o.UID].owners[ref.UID], last)

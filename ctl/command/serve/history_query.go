@@ -38,8 +38,7 @@ func (v *view) answer(ctx context.Context) (err error) {
 	}
 	q := *v.request.Query
 	if v.request.Owners != nil {
-		v.result.Hidden, err = v.hiddenDependents(ctx, q.Selection)
-		return err
+		return v.tellRelatives(ctx, q.Selection)
 	}
 	closed, err := v.narrow(ctx, &q)
 	if err != nil {

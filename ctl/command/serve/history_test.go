@@ -311,6 +311,25 @@ func TestHiddenDependents(t *testing.T) {
 	}
 }
 
+func TestLivingOwners(t *testing.T) {
+	s := newStage(t)
+	s.put("apiextensions.k8s.io/customresourcedefinitions/servers.example.com", "CustomResourceDefinition", "crd", "}")
+	s.put("example.com/servers/shop/top", "Server", "top", "}")
+	s.put("example.com/servers/shop/living", "Server", "living", ownedBy("top"))
+	s.put("example.com/servers/shop/ending", "Server", "ending", `,"deletionTimestamp":"2026-01-02T00:00:00Z"}`)
+	s.put("example.com/servers/shop/replaced", "Server", "replaced", "}")
+	s.put("example.com/servers/shop/replaced", "Server", "successor", "}")
+	owners := map[types.UID]int64{"living": 1}
+	for _, owner := range []string{"living", "ending", "replaced"} {
+		s.put("configmaps/shop/"+owner, "ConfigMap", "below-"+owner, ownedBy(owner))
+		owners[types.UID("below-"+owner)] = 1
+	}
+	_, end := s.call("ann", service.Request{Query: &versions.Query{}, Owners: owners})
+	if !slices.Equal(end.Living, []types.UID{"living"}) {
+		t.Errorf("got %v (%v)", end.Living, end.Failure)
+	}
+}
+
 func TestHiddenPendingDeletions(t *testing.T) {
 	s := newStage(t)
 	for plural, fields := range map[string]string{
