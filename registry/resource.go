@@ -3,7 +3,10 @@
 
 package registry
 
-import "strings"
+import (
+	"strings"
+	"sync"
+)
 
 // Resource is a resource that kube-apiserver serves itself.
 type Resource struct {
@@ -26,15 +29,21 @@ func Resources() []Resource {
 	return all
 }
 
+// storagePrefixes is the reverse of builtins, by group and plural.
+var storagePrefixes = sync.OnceValue(func() map[Resource]string {
+	prefixes := map[Resource]string{}
+	for prefix, b := range builtins {
+		prefixes[Resource{Group: b.group, Plural: b.resource}] = prefix
+	}
+	return prefixes
+})
+
 // String returns the key of an object, which Parse reads. The objects of the few resources with a single object have no
 // such key.
 func (k Key) String() string {
-	storage := k.Group + "/" + k.Resource
-	for prefix, b := range builtins {
-		if b.group == k.Group && b.resource == k.Resource {
-			storage = prefix
-			break
-		}
+	storage, isBuiltin := storagePrefixes()[Resource{Group: k.Group, Plural: k.Resource}]
+	if !isBuiltin {
+		storage = k.Group + "/" + k.Resource
 	}
 	parts := []string{k.Prefix, storage, k.Namespace, k.Name}
 	if k.Namespace == "" {

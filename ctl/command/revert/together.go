@@ -123,8 +123,10 @@ func (p *planInput) hintOnOthers(ctx context.Context, steps, planned []*undo.Ste
 		Selection: versions.Selection{Prefix: p.Prefix, Namespace: p.confinedTo(), Except: records()}, Changed: true, Withheld: true,
 		Since: versions.Moment{Time: n.first.Add(-nearRelated)}, Until: versions.Moment{Time: n.last.Add(nearRelated)},
 	}
-	if _, err := source.PeriodAt(ctx, p.Source, q, q.Until); err != nil { // a file may end before that time
-		q.Until = versions.Moment{}
+	if p.From.Kind != source.Service { // which always reaches the present
+		if _, err := source.PeriodAt(ctx, p.Source, q, q.Until); err != nil { // a file may end before that time
+			q.Until = versions.Moment{}
+		}
 	}
 	deletions, err := p.deletionsNear(ctx, q, n)
 	isPlanned := map[string]bool{}
