@@ -39,9 +39,6 @@ type obstacles struct {
 // questionsOf returns the obstacles that even --partial does not remove.
 func questionsOf(w *work) (o obstacles) {
 	for _, s := range w.Steps {
-		if s.NeedsAdministrator { // the user's answer would not help
-			continue
-		}
 		switch s.Question {
 		case undo.AboutAccess:
 			o.access = append(o.access, s)

@@ -109,6 +109,9 @@ func (a *applier) dryRun(ctx context.Context, plan *undo.Plan, steps []*undo.Ste
 		if d.Result == undo.Failed || d.NeedsAdministrator {
 			d.step.Outcome = d.Outcome
 		}
+		if d.NeedsAdministrator { // the user's answer would not help
+			d.step.Question = ""
+		}
 	}
 	return dryRuns
 }

@@ -184,15 +184,15 @@ func (a *applier) checkSecrets(ctx context.Context, s *undo.Step) bool {
 // tellAdministrator prints the command for somebody with more rights. It only previews, because their plan may be
 // wider.
 func (c *command) tellAdministrator(w *work) {
-	kept := []string{cli.HistoryServerFlag, cli.HistoryCAFlag}
-	service := cli.Repeat(c.flags, func(name string) bool { return slices.Contains(kept, name) })
-	command := slices.Concat([]string{c.portableCommand(c.Program(), w)}, service)
 	if !w.scope.IsConfined { // an administrator, to whom only Secrets are closed
 		say(c.Err, "Secrets are closed to you: %s. You can also run this command as root on a node that runs keelson, "+
 			"with --encryption-config if Secrets are encrypted:", c.From.Access.ClosedSecrets)
 		say(c.Err, "    %s", c.portableCommand("keelsonctl", w))
 		return
 	}
+	kept := []string{cli.HistoryServerFlag, cli.HistoryCAFlag}
+	service := cli.Repeat(c.flags, func(name string) bool { return slices.Contains(kept, name) })
+	command := slices.Concat([]string{c.portableCommand(c.Program(), w)}, service)
 	say(c.Err, "Ask an administrator to preview this command, and then to run it with --apply in place of --dry-run:")
 	say(c.Err, "    %s", strings.Join(command, " "))
 }
