@@ -277,8 +277,10 @@ func (v *visitor) isDue(request service.Request, w *markedWrite) bool {
 	}
 	since, until := q.Since.Revision, q.Until.Revision
 	isWithin := since < w.revision && w.revision <= until
-	isBefore := w.isCurrentAt(since) && !(q.Changed && w.isCurrentAt(until))
-	if !isWithin && !isBefore || q.OnlyDeletions && w.value != nil {
+	isLeftOutAsUnchanged := q.Changed && w.isCurrentAt(until)
+	isBefore := w.isCurrentAt(since) && !isLeftOutAsUnchanged
+	isInPeriod := isWithin || isBefore
+	if !isInPeriod || (q.OnlyDeletions && w.value != nil) {
 		return false
 	}
 	scope := q.Namespace
