@@ -16,6 +16,6 @@
 // certificate that kube-apiserver has in a ConfigMap. The other is the URL that the user has named. No redirect is
 // followed, and the kubeconfig's settings for trusting kube-apiserver don't apply.
 //
-// Each call is authenticated and authorized by itself. A watch is therefore a row of calls, and no stream outlives a
-// role (follow.go).
+// Each call is authenticated and authorized by itself. A watch is therefore a series of calls, and no stream outlives
+// a role (follow.go).
 package service

@@ -16,9 +16,9 @@ import (
 	"keelson.io/keelson/registry"
 )
 
-// A call is a POST of one Request to Path. The response is a row of Answers, and is only complete with an End. Both are
-// in CBOR, which has the names of the fields as they are here and in package versions. The plugin and the service may
-// be of different releases, so TestFormat pins these names.
+// A call is a POST of one Request to Path. The response is a series of Answers, and is only complete with an End. Both
+// are in CBOR, which has the names of the fields as they are here and in package versions. The plugin and the service
+// may be of different releases, so TestFormat pins these names.
 
 // Path is the path of all calls.
 const Path = "/keelson/v1/history"
@@ -59,7 +59,7 @@ type End struct {
 	Period  versions.Period
 	// Hidden has the closed types, such as "widgets.example.com", of which the Owners had dependents.
 	Hidden map[types.UID][]string
-	// Living has those owners of the Owners that still exist in the namespace.
+	// Living has the objects in the namespace that still exist, and that have owned one of the Owners.
 	Living []types.UID
 	// Pending has the closed types of which an object in the namespace waits for a program's finalizer.
 	Pending []string

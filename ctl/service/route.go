@@ -151,10 +151,13 @@ func (r *Route) explain(err error) error {
 		err = wrapped.Err
 	}
 	_, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	if isUntrusted && r.URL != "" {
+	switch {
+	case r.URL == "": // the tunnel has given its own advice
+		return err
+	case isUntrusted:
 		return fmt.Errorf("%w. Check the host name, and pass the CA of the service's certificate with --history-ca-file", err)
 	}
-	return err
+	return fmt.Errorf("%w. Check the URL in --history-server, and that the service is running", err)
 }
 
 // failureOf returns the error in a response that has no answers.

@@ -33,7 +33,7 @@ const (
 	// ConfigMap has the service's certificate under CertificateKey.
 	ConfigMap      = "keelson-history"
 	CertificateKey = "ca.crt"
-	// TunnelHost is the name in that certificate. No DNS has it.
+	// TunnelHost is the name in that certificate. The plugin never looks that name up.
 	TunnelHost = "keelson-history.invalid"
 )
 
