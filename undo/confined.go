@@ -111,6 +111,13 @@ func (p *planner) noteHiddenDependents(s *Step) {
 	if s.Is(Namespaces) && p.SecretsAreClosed {
 		hidden = []string{Secrets}
 	}
+	for _, resource := range p.PossiblyHidden[s.Base.uid] {
+		if s.IsCustom() { // an operator that misses its Secret makes a new password at once
+			hidden = append(slices.Clone(hidden), resource)
+		} else if !slices.Contains(p.Exclude, Target{Resource: resource}) {
+			s.Note("an object of the type " + resource + " was deleted right after it, and is not restored")
+		}
+	}
 	for _, resource := range hidden {
 		closed := Target{Resource: resource}
 		if slices.Contains(p.Exclude, closed) {

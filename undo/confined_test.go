@@ -105,3 +105,17 @@ func TestRegainedSecrets(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+func TestOnlyACustomResourceWaitsForAPossibleDependent(t *testing.T) {
+	hidePossibleSecrets := func(o *Objects) {
+		o.PossiblyHidden = map[types.UID][]string{}
+		for _, h := range o.Histories {
+			o.PossiblyHidden[h.Versions[0].uid] = []string{Secrets}
+		}
+	}
+	checkWith(t, []string{"put pool/a", "put deploy/web", "point", "del pool/a deploy/web"}, hidePossibleSecrets, plans{
+		"undelete pool/a -n=shop --confined":                  {"create! pool/a: without its objects of the type secrets...", "stops"},
+		"undelete pool/a -n=shop --confined --exclude=secret": {"create pool/a"},
+		"undelete deploy/web -n=shop --confined":              {"create deploy/web: an object of the type secrets was deleted right after it..."},
+	})
+}

@@ -61,6 +61,8 @@ type Objects struct {
 
 	// Hidden has the closed types that some of Present.Owners have owned.
 	Hidden map[types.UID][]string
+	// PossiblyHidden has those that they may have owned: an object that can't be read was deleted right after them.
+	PossiblyHidden map[types.UID][]string
 	// LivingOwners has those owners of Present.Owners that still exist, although the user may not be able to get them.
 	LivingOwners []types.UID
 	// HiddenPending has the closed types of which an object in the namespace IsLeftPending since Present.Incident.

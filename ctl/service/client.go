@@ -126,9 +126,9 @@ func (s *Source) noteReceived(q *versions.Query, r registry.Resource) {
 }
 
 // Relatives asks about the hidden relatives of some objects, among the selected ones. The owners are as in a Request,
-// and the result has Hidden and Living.
+// and the result has Hidden, Possible and Living.
 func (s *Source) Relatives(ctx context.Context, among versions.Selection, owners map[types.UID]int64) (End, error) {
-	all := End{Hidden: map[types.UID][]string{}}
+	all := End{Hidden: map[types.UID][]string{}, Possible: map[types.UID][]string{}}
 	for uids := range slices.Chunk(slices.Collect(maps.Keys(owners)), ownersPerCall) {
 		request := Request{Namespace: among.Namespace, Newest: s.Access.Newest, Query: &versions.Query{Selection: among}}
 		request.Owners = map[types.UID]int64{}
@@ -140,6 +140,7 @@ func (s *Source) Relatives(ctx context.Context, among versions.Selection, owners
 			return End{}, err
 		}
 		maps.Copy(all.Hidden, end.Hidden)
+		maps.Copy(all.Possible, end.Possible)
 		all.Living = append(all.Living, end.Living...)
 	}
 	return all, nil

@@ -59,6 +59,8 @@ type End struct {
 	Period  versions.Period
 	// Hidden has the closed types, such as "widgets.example.com", of which the Owners had dependents.
 	Hidden map[types.UID][]string
+	// Possible has the closed types of which an object may have been such a dependent, but can't be read.
+	Possible map[types.UID][]string
 	// Living has the objects in the namespace that still exist, and that have owned one of the Owners.
 	Living []types.UID
 	// Pending has the closed types of which an object in the namespace waits for a program's finalizer.

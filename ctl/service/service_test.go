@@ -54,7 +54,7 @@ func TestFormat(t *testing.T) {
 		"GapAfter GapUntil Time MaskID Apart" + resource + " Others OthersTime HasUnaskedMember NamespaceCreated Closed" + resource + "}"
 	for value, want := range map[any]string{
 		new(Request): "{Command Namespace Newest Query" + query + " Owners PendingSince Received" + resource + "}",
-		new(Answer):  "{Version" + version + " End{Failure{Code Message} Access" + access + " Period" + period + " Hidden Living Pending}}",
+		new(Answer):  "{Version" + version + " End{Failure{Code Message} Access" + access + " Period" + period + " Hidden Possible Living Pending}}",
 	} {
 		if got := fieldsOf(reflect.TypeOf(value)); got != want {
 			t.Errorf("%T:\n got %s\nwant %s", value, got, want)

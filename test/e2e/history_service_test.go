@@ -97,7 +97,23 @@ func installService(s selfService) {
 	s.kubectl("delete secret password -n early")
 	o.keelsonctl("undelete secret/password -n early", 1, "without --serve-secrets")
 	s.keelsonctl("undelete secret/password -n early --apply", 1, "without --encryption-config")
+	serviceCannotReadDependent(s, o)
 	check(s.T, plain.Stop(s.Context()))
+}
+
+// serviceCannotReadDependent has a service without keys, which can't tell that a custom resource has owned a Secret.
+func serviceCannotReadDependent(s selfService, o owner) {
+	const safes = "safes.undo.example.com"
+	s.create("early", crdManifest("Safe"))
+	awaitCRD(s.T, s.cluster, safes)
+	s.kubectl("create clusterrole safes --verb * --resource " + safes)
+	o.bind("safes")
+	s.create("early", "{apiVersion: undo.example.com/v1, kind: Safe, metadata: {name: main}}")
+	s.create("early", "{apiVersion: v1, kind: Secret, metadata: {name: code, "+s.owner("undo.example.com/v1", "Safe", "main", "early")+"}}")
+	s.kubectl("delete safe/main secret/code -n early --ignore-not-found")
+	o.keelsonctl("undelete safe/main -n early --apply", 1, "nothing is written", "--exclude secrets")
+	s.has("safe/main -n early --ignore-not-found", "{.kind}", "")
+	o.keelsonctl("undelete safe/main -n early --apply --exclude secrets", 0, safes+"/main created")
 }
 
 // encryptWithKMSAndKey returns an EncryptionConfiguration with a KMS plugin for Secrets, and a key for PodTemplates.

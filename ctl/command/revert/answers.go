@@ -101,7 +101,7 @@ func (o *obstacles) reasons(w *work) (all []reason) {
 		"Send the command above to an administrator. To write the other objects anyway, pass "+
 			strings.Join(undo.TargetsFlag("exclude", namesOfAll(historiesOf(o.refused))), " ")+". However, "+
 			"a workload may then start without something that it needs, such as its old volume")
-	add(len(o.incomplete) > 0, whereAll(o.incomplete)+" owned objects of a type that you may not read ("+typesOf(o.closed)+")",
+	add(len(o.incomplete) > 0, whereAll(o.incomplete)+" would come back without dependents of a type that you may not read ("+typesOf(o.closed)+")",
 		"Follow the advice above. To restore the other objects without that type, pass "+strings.Join(undo.TargetsFlag("exclude", o.closed), " "))
 	add(o.isInsideHelm, "the point in time is in the middle of a Helm operation",
 		fmt.Sprintf(`To preview the plan for the revision before that operation, run "%s"`, w.BeforeHelm))

@@ -73,6 +73,7 @@ func (p *planInput) readHidden(ctx context.Context, needs undo.Present) (err err
 			return fmt.Errorf("can't check whether the objects have owned others that you may not read: %w", err)
 		}
 		p.objects.Hidden = relatives.Hidden
+		p.objects.PossiblyHidden = relatives.Possible
 		p.objects.LivingOwners = relatives.Living
 	}
 	if !p.scope.IsConfined {

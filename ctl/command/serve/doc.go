@@ -36,7 +36,7 @@
 //
 // An undo must also know of objects that its user may not list. It gets a few fields of CRDs, of its Namespace and of
 // its PVs (history_facts.go), and the types of hidden dependents and pending deletions (history_dependents.go,
-// history_pending.go). Nothing else about a hidden object leaves the program.
+// history_unreadable.go, history_pending.go). Nothing else about a hidden object leaves the program.
 //
 // test/e2e compares the answers with records of a real kube-apiserver, and the refusals with its authorizer.
 package serve

@@ -153,7 +153,8 @@ func (c *call) end(err error) {
 
 // isEmpty says that the user has learned nothing about any object.
 func (c *call) isEmpty() bool {
-	return len(c.counts) == 0 && len(c.result.Hidden) == 0 && len(c.result.Pending) == 0
+	r := c.result
+	return len(c.counts)+len(r.Hidden)+len(r.Possible)+len(r.Living)+len(r.Pending) == 0
 }
 
 // logValues say what was read.

@@ -35,8 +35,12 @@ type family map[types.UID]*linked
 
 // tellRelatives sets the result of a request with Owners.
 func (v *view) tellRelatives(ctx context.Context, s versions.Selection) error {
-	all, err := v.readFamily(ctx, s)
+	gone := newDeparted()
+	all, err := v.readFamily(ctx, s, gone)
 	if err != nil {
+		return err
+	}
+	if v.result.Possible, err = v.possibleDependents(ctx, all, gone); err != nil {
 		return err
 	}
 	if v.result.Living, err = v.livingOwners(ctx, all); err != nil {
@@ -128,17 +132,21 @@ func (v *view) searchedForDependents(ctx context.Context, s versions.Selection, 
 	return own.Selection, err
 }
 
-// readFamily reads the links of the objects since the first revision that an owner needs.
-func (v *view) readFamily(ctx context.Context, s versions.Selection) (all family, err error) {
+// readFamily reads the links of the objects since the first revision that an owner needs. It also fills gone.
+func (v *view) readFamily(ctx context.Context, s versions.Selection, gone *departed) (all family, err error) {
 	first := slices.Min(append(slices.Collect(maps.Values(v.request.Owners)), v.source.newest))
-	q := versions.Query{Since: versions.Moment{Revision: max(first, 1)}, Detail: versions.Links}
+	q := versions.Query{Since: versions.Moment{Revision: max(first, 1)}, Detail: versions.Links, Withheld: true}
 	if q.Selection, err = v.searchedForDependents(ctx, s, q.Since); err != nil {
 		return nil, err
 	}
 	all = family{}
 	_, err = v.source.Read(ctx, q, func(version versions.Version) error {
-		o, _ := manifest.Metadata(v.keys.Decrypt(ctx, version.Key, version.Value)) // a deletion has no owners
-		if o == nil || v.isOfEarlierNamespace(version) {
+		if v.isOfEarlierNamespace(version) {
+			return nil
+		}
+		o, _ := manifest.Metadata(v.keys.Decrypt(ctx, version.Key, version.Value)) // gone notes one that can't be read
+		gone.add(version, o)
+		if o == nil {
 			return nil
 		}
 		if all[o.UID] == nil {

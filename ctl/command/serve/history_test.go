@@ -311,6 +311,39 @@ func TestHiddenDependents(t *testing.T) {
 	}
 }
 
+// remove deletes an object, some time after the epoch.
+func (s *stage) remove(key string, at time.Duration) {
+	s.put(key, "", "", "}")
+	last := &s.versions[len(s.versions)-1]
+	last.Deleted = true
+	last.Value = nil
+	last.Time = time.Unix(0, 0).Add(at)
+}
+
+func TestUnreadableDependents(t *testing.T) {
+	s := newStage(t)
+	owners := map[types.UID]int64{}
+	for _, key := range []string{"configmaps/shop/early", "configmaps/shop/near", "pods/shop/hidden", "configmaps/shop/late"} {
+		s.put(key, "Thing", key, "}")
+	}
+	s.put("secrets/shop/password", "Secret", "", "}")
+	s.versions[len(s.versions)-1].Value = []byte("k8s:enc:aescbc:v1:key1:0123")
+	removeOwner := func(key string, at time.Duration) {
+		owners[types.UID(key)] = int64(len(s.versions))
+		s.remove(key, at)
+	}
+	removeOwner("configmaps/shop/early", time.Minute)
+	removeOwner("configmaps/shop/near", time.Hour)
+	removeOwner("pods/shop/hidden", time.Hour)
+	s.remove("secrets/shop/password", time.Hour+time.Second)
+	removeOwner("configmaps/shop/late", time.Hour+2*time.Second)
+	_, end := s.call("ann", service.Request{Query: &versions.Query{}, Owners: owners})
+	const want = "map[configmaps/shop/near:[secrets]]"
+	if got := fmt.Sprint(end.Possible); got != want {
+		t.Errorf("got %s (%v), want %s", got, end.Failure, want)
+	}
+}
+
 func TestLivingOwners(t *testing.T) {
 	s := newStage(t)
 	s.put("apiextensions.k8s.io/customresourcedefinitions/servers.example.com", "CustomResourceDefinition", "crd", "}")
