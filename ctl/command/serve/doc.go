@@ -19,7 +19,7 @@
 // What always holds:
 //
 //   - An answer is complete, or it is an error. A list that fails after its beginning was sent is cut off.
-//   - The source reads one page at a time, so that the command is no more load for a member than one list.
+//   - The source reads one page at a time, so that these requests are no more load for a member than one list.
 //   - No list is kept, only its next page (walk.go). A continue token has the revision and the last key that the user
 //     got. It grants nothing: a token that the user has made up passes the same checks.
 //   - With --delegate, no name and no error of a hidden object leaves the program.
@@ -36,7 +36,8 @@
 //
 // An undo must also know of objects that its user may not list. It gets a few fields of CRDs, of its Namespace and of
 // its PVs (history_facts.go), and the types of hidden dependents and pending deletions (history_dependents.go,
-// history_unreadable.go, history_pending.go). Nothing else about a hidden object leaves the program.
+// history_unreadable.go, history_pending.go). The undo also learns whether the hidden owners of the user's objects
+// still exist. Nothing else about a hidden object leaves the program.
 //
 // test/e2e compares the answers with records of a real kube-apiserver, and the refusals with its authorizer.
 package serve

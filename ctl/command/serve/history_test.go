@@ -311,6 +311,19 @@ func TestHiddenDependents(t *testing.T) {
 	}
 }
 
+// TestOwnersThatTheUserMayNotRead asks for an owner in an earlier namespace, and for one outside of the namespace.
+func TestOwnersThatTheUserMayNotRead(t *testing.T) {
+	s := newStage(t)
+	s.put("configmaps/shop/earlier", "ConfigMap", "earlier", "}")
+	s.put("secrets/shop/below-earlier", "Secret", "1", ownedBy("earlier"))
+	s.createNamespace("second")
+	s.put("secrets/shop/below-outside", "Secret", "2", ownedBy("outside"))
+	_, end := s.call("ann", service.Request{Query: &versions.Query{}, Owners: map[types.UID]int64{"earlier": 1, "outside": 1}})
+	if end.Failure != nil || len(end.Hidden) > 0 {
+		t.Errorf("got %v (%v), want no type", end.Hidden, end.Failure)
+	}
+}
+
 // remove deletes an object, some time after the epoch.
 func (s *stage) remove(key string, at time.Duration) {
 	s.put(key, "", "", "}")
@@ -326,8 +339,10 @@ func TestUnreadableDependents(t *testing.T) {
 	for _, key := range []string{"configmaps/shop/early", "configmaps/shop/near", "pods/shop/hidden", "configmaps/shop/late"} {
 		s.put(key, "Thing", key, "}")
 	}
-	s.put("secrets/shop/password", "Secret", "", "}")
-	s.versions[len(s.versions)-1].Value = []byte("k8s:enc:aescbc:v1:key1:0123")
+	for _, key := range []string{"secrets/shop/password", "configmaps/shop/open"} {
+		s.put(key, "Thing", "", "}")
+		s.versions[len(s.versions)-1].Value = []byte("k8s:enc:aescbc:v1:key1:0123")
+	}
 	removeOwner := func(key string, at time.Duration) {
 		owners[types.UID(key)] = int64(len(s.versions))
 		s.remove(key, at)
@@ -336,6 +351,7 @@ func TestUnreadableDependents(t *testing.T) {
 	removeOwner("configmaps/shop/near", time.Hour)
 	removeOwner("pods/shop/hidden", time.Hour)
 	s.remove("secrets/shop/password", time.Hour+time.Second)
+	s.remove("configmaps/shop/open", time.Hour+time.Second)
 	removeOwner("configmaps/shop/late", time.Hour+2*time.Second)
 	_, end := s.call("ann", service.Request{Query: &versions.Query{}, Owners: owners})
 	const want = "map[configmaps/shop/near:[secrets]]"
