@@ -477,7 +477,8 @@ func (r *round) try(pre dump, commands []*command, check func(*comparison)) dump
 	return t.post
 }
 
-// cleanUp deletes the objects of an earlier round. The first dump waits until they are gone.
+// cleanUp deletes the objects of an earlier round. The first dump waits until they are gone. Only the CRDs are awaited
+// here, because the round may begin by killing the member, which can stall the deletion of a CRD until crdResync.
 func (r *round) cleanUp(earlier *round) {
 	if earlier == nil {
 		return
@@ -494,6 +495,7 @@ func (r *round) cleanUp(earlier *round) {
 				admin.delete(k)
 			}
 		}
+		admin.awaitGone(key{crds, "", s.widgets})
 	})
 }
 

@@ -33,7 +33,10 @@ var otherTool = flag.String("keelsonctl", "", "Judge this program instead of a n
 var onEtcd = flag.Bool("etcd", false, "Run etcd in place of keelson. After a compaction, the commands read a snapshot and its WAL.")
 
 const (
-	stepTimeout = 3 * time.Minute // for one step, on a busy machine
+	// crdResync is how often kube-apiserver looks at each CRD again. If its first attempt to finish the deletion of a
+	// CRD fails, and the retry meets a conflict, kube-apiserver makes no further attempt until then.
+	crdResync   = 5 * time.Minute
+	stepTimeout = crdResync + time.Minute // for one step, on a busy machine
 	pollEvery   = 250 * time.Millisecond
 )
 
