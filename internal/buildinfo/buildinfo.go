@@ -16,7 +16,7 @@ import (
 )
 
 // Version is keelson's version.
-const Version = "0.7.0"
+const Version = "0.8.0"
 
 // The Makefile and manifests/release set these through the linker.
 var (

@@ -17,7 +17,7 @@ etcd:
     # kubeadm adds /etcd and the tag.
     imageRepository: registry.example.com/keelson
     # kubeadm upgrade needs a semantic version here, and never goes back to a lower one.
-    imageTag: 3.7.5-keelson.0.7.0
+    imageTag: 3.7.5-keelson.0.8.0
     extraArgs:
     - name: history-retention # the default, and Events, which Kubernetes forgets after an hour
       value: 24h,1GiB,leases=0

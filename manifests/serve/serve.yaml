@@ -98,7 +98,7 @@ spec:
         effect: NoSchedule
       containers:
       - name: serve
-        image: registry.example.com/keelson/etcd:3.7.5-keelson.0.7.0
+        image: registry.example.com/keelson/etcd:3.7.5-keelson.0.8.0
         command:
         - keelsonctl
         - serve

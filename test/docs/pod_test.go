@@ -35,7 +35,7 @@ func startFor(t *testing.T, g *guide.Page, members int) *controlPlane {
 		n.link(n.server.DataDir(), "/var/lib/etcd")
 		flags := slices.DeleteFunc(n.settings(), func(flag string) bool { return strings.HasPrefix(flag, "--data-dir=") })
 		n.write(etcdManifest, podHead+"    - --data-dir="+n.path("/var/lib/etcd")+"\n    - "+
-			strings.Join(flags, "\n    - ")+"\n    image: registry.example.com/keelson/etcd:3.7.5-keelson.0.7.0\n")
+			strings.Join(flags, "\n    - ")+"\n    image: registry.example.com/keelson/etcd:3.7.5-keelson.0.8.0\n")
 		n.pod = true
 		if err := os.Remove(n.path(settings)); err != nil { // a command for systemd must not work by chance
 			t.Fatal(err)

@@ -35,6 +35,9 @@ func checkRecording(t *testing.T, r release, dir string) {
 	check(t, json.Unmarshal(must(os.ReadFile(in(answersFile)))(t), &want))
 	store := filepath.Join(in(stoppedDir), "member", "snap", "keelson.db")
 
+	if r.atLeast(historyFilesSince) {
+		wantHistoryFiles(t, dir)
+	}
 	if r.atLeast(successionSince) {
 		checkSuccession(t, r, dir, &want)
 	}
@@ -136,6 +139,17 @@ func checkLocation(t *testing.T, dir string, want *answers) {
 		s := harness.New(t, harness.Keelson, harness.Options{DataDir: filepath.Join(dir, standbyDir)})
 		same(t, "the promoted data", makeMember(t, s, "promote", location, key), want.Data)
 	})
+}
+
+// wantHistoryFiles makes sure that the checks of the history read plain files, and not only a catalogue.
+func wantHistoryFiles(t *testing.T, dir string) {
+	t.Helper()
+	for _, name := range []string{killedDir, stoppedDir, crowdedDir} {
+		pattern := filepath.Join(dir, name, "member", "snap", "keelson.db-history-blocks", "*")
+		if len(must(filepath.Glob(pattern))(t)) == 0 {
+			t.Fatalf("the recording has no file %s", pattern)
+		}
+	}
 }
 
 // checkHistory compares the ConfigMap "old" with the texts that it had at some revisions.

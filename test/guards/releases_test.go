@@ -9,7 +9,7 @@ import "slices"
 type release string
 
 // releases has all of them, oldest first. CHANGELOG.md has the same list.
-var releases = []release{"62ea2f1", "71c6e10", "65869388", "c9d76d80", "efdc541c", "58f028c5", "de05b9e6", "031265e7"}
+var releases = []release{"62ea2f1", "71c6e10", "65869388", "c9d76d80", "efdc541c", "58f028c5", "de05b9e6", "031265e7", "0e3d213b"}
 
 // The first release with each kind of data.
 const (
@@ -21,6 +21,7 @@ const (
 	backupsRecordSince release = "58f028c5"
 	spareSince         release = "de05b9e6"
 	crowdedSince       release = "031265e7"
+	historyFilesSince  release = "0e3d213b"
 )
 
 func (r release) atLeast(first release) bool {

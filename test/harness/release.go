@@ -12,9 +12,9 @@ import (
 	"testing"
 )
 
-// PreviousRelease is the commit of the last release, 0.6.0. It is the only release whose programs the tests build. What
+// PreviousRelease is the commit of the last release, 0.7.0. It is the only release whose programs the tests build. What
 // the earlier ones have stored is in their recordings.
-const PreviousRelease = "031265e7"
+const PreviousRelease = "0e3d213b"
 
 // Source returns a directory with the files of a release. Tests share it, and must not change it.
 func Source(t testing.TB, release string) string {

@@ -28,8 +28,8 @@ func wantRestartLeft(t *testing.T, n *rig.Node, install, unit string) {
 	follow(t, n, []guide.Step{{"keelsonctl doctor | tr -s ' \\n' ' '"}}, "program "+n.Name+": the member still runs the old program", restart)
 }
 
-// TestUpgradePackage upgrades three members from 0.6.0. They then become the external etcd of a control plane, and go
-// back to 0.6.0 below it.
+// TestUpgradePackage upgrades three members from 0.7.0. They then become the external etcd of a control plane, and go
+// back to 0.7.0 below it.
 func TestUpgradePackage(t *testing.T) {
 	t.Parallel()
 	c := rig.Boot(t, 3)
@@ -65,12 +65,12 @@ func TestUpgradePackage(t *testing.T) {
 		n.Follow(t, page.Steps(t, "Downgrade")...)
 		checkRelease(t, n, rig.PreviousTag)
 		prints(t, n, getKept, "yes")
-		wantNewHistory(t, n, "/var/lib/keelson/data")
+		wantHistory(t, n, "/var/lib/keelson/data")
 	}
 	controlPlane.Wait(t, "kubectl get node "+controlPlane.Name+"; kubectl create configmap after --dry-run=client -o yaml | kubectl apply -f -")
 }
 
-// TestUpgradeAfterTakeover lets 0.6.0 take over etcd's unit, and checks that this version reads the record of that
+// TestUpgradeAfterTakeover lets 0.7.0 take over etcd's unit, and checks that this version reads the record of that
 // takeover. 0.5.0, the first release with such a record, wrote it in the same format.
 func TestUpgradeAfterTakeover(t *testing.T) {
 	t.Parallel()
@@ -108,7 +108,7 @@ install -m 600 /share/server.key /etc/kubernetes/pki/apiserver-etcd-client.key`)
 	n.Run(t, "test ! -e /etc/kubernetes/manifests/etcd.yaml")
 }
 
-// TestUpgradeKubeadm upgrades a control plane from 0.6.0, adds the patch for backups, and downgrades it again.
+// TestUpgradeKubeadm upgrades a control plane from 0.7.0, adds the patch for backups, and downgrades it again.
 func TestUpgradeKubeadm(t *testing.T) {
 	t.Parallel()
 	c := rig.Boot(t, 3)
@@ -150,14 +150,14 @@ func TestUpgradeKubeadm(t *testing.T) {
 	change(page.Steps(t, "Downgrade")[0], rig.PreviousTag)
 	first.Run(t, "pgrep -ax etcd | grep -e --snapshot-schedule=")
 	for _, n := range c.Nodes {
-		wantNewHistory(t, n, "/var/lib/etcd")
+		wantHistory(t, n, "/var/lib/etcd")
 	}
 }
 
-// wantNewHistory checks that a downgraded member has begun its own history, and that the newer files are gone.
-func wantNewHistory(t *testing.T, n *rig.Node, dataDir string) {
+// wantHistory checks that a downgraded member still has a history.
+func wantHistory(t *testing.T, n *rig.Node, dataDir string) {
 	t.Helper()
-	n.Run(t, "cd "+dataDir+"/member/snap; test -e keelson.db-history -a ! -e keelson.db-history-blocks")
+	n.Run(t, "test -e "+dataDir+"/member/snap/keelson.db-history")
 }
 
 // tagEditor returns the command after which "kubectl edit" sets keelson's tag.

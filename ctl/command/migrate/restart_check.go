@@ -87,7 +87,7 @@ func (s *swap) checkVersion(trial *host.Trial) error {
 const (
 	oldestEtcd = "3.5.0"
 	// oldestKeelson is the first release that opens this release's stores, and runs in one cluster with it.
-	oldestKeelson = "0.6.0"
+	oldestKeelson = "0.7.0"
 )
 
 // isBefore is false if a text is no version.

@@ -49,10 +49,10 @@ func TestOlderKeelson(t *testing.T) {
 		refusal string
 	}{
 		{true, buildinfo.Version, ""},
-		{true, "0.6.0", ""},
-		{true, "0.5.0", "as far as 0.6.0"},
+		{true, "0.7.0", ""},
+		{true, "0.6.0", "as far as 0.7.0"},
 		{false, buildinfo.Version, ""},
-		{false, "0.6.0", "older than this keelsonctl"},
+		{false, "0.7.0", "older than this keelsonctl"},
 	} {
 		s := &swap{migration: &migration{program: host.Program{Kind: datadir.Keelson}}, upgrade: test.upgrade}
 		err := s.checkVersion(&host.Trial{KeelsonVersion: test.version})

@@ -33,7 +33,7 @@ spec:
     - --trusted-ca-file=/etc/kubernetes/pki/etcd/ca.crt
     - --watch-progress-notify-interval=5s
     - --history-retention=24h,1GiB,leases=0
-    image: registry.example.com/keelson/etcd:3.7.5-keelson.0.7.0
+    image: registry.example.com/keelson/etcd:3.7.5-keelson.0.8.0
     imagePullPolicy: IfNotPresent
     livenessProbe:
       failureThreshold: 8

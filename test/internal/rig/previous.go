@@ -10,14 +10,14 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// The files of release 0.6.0, and the tag of its image.
+// The files of release 0.7.0, and the tag of its image.
 const (
-	PreviousTag      = "3.7.5-keelson.0.6.0"
-	PreviousPackage  = "keelson_0.6.0_amd64.deb"
+	PreviousTag      = "3.7.5-keelson.0.7.0"
+	PreviousPackage  = "keelson_0.7.0_amd64.deb"
 	PreviousImageTar = "etcd-" + PreviousTag + ".oci.tar"
 )
 
-// AddPreviousRelease builds the package and the image of release 0.6.0, and puts them beside those of the current one
+// AddPreviousRelease builds the package and the image of release 0.7.0, and puts them beside those of the current one
 // on each node.
 func (c *Cluster) AddPreviousRelease(t testing.TB) {
 	t.Helper()
