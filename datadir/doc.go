@@ -19,8 +19,8 @@
 //
 // MakeStandby closes a directory to all servers, and Promote makes a member of the store that was kept there.
 //
-// Place on the request's path: none. The server uses the package before it opens its store and after its first write
-// to the log, and keelsonctl uses it for migrations, for recovery and to read members that do not run.
+// The server uses the package before it opens its store and after its first write to the log, and keelsonctl uses it
+// for migrations, for recovery and to read members that do not run.
 //
 // Invariants, by their number in ARCHITECTURE.md:
 //

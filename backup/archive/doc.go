@@ -4,9 +4,9 @@
 // Package archive keeps snapshots of a cluster in a folder or an S3 bucket: it stores, lists, verifies, fetches and
 // prunes them. The server's schedule and the operator's tool share it.
 //
-// Place on the request's path: none. Its input is a database file that nothing writes any more: the keelson database
-// of a sqlstore.Snapshot, or an etcd backend file as Maintenance.Snapshot sends it. AppendStore takes a running store
-// instead, and describes its rows while it stores them (stream.go).
+// The package's input is a database file that nothing writes any more: the keelson database of a sqlstore.Snapshot, or
+// an etcd backend file as Maintenance.Snapshot sends it. AppendStore takes a running store instead, and describes its
+// rows while it stores them (stream.go).
 //
 // A Place is a folder or a bucket (its Backend), with the keys for encryption. A snapshot in it is two objects whose
 // names differ in the suffix: the data and a manifest, which is JSON (Manifest). There is no other index.

@@ -5,8 +5,6 @@
 // tells: by the server log, and by metrics that the alerts and keelsonctl doctor read. It never stops a member or a
 // backup.
 //
-// Place on the request's path: none.
-//
 // # Backups that a restore would not find
 //
 // For the Checker, two facts decide:

@@ -4,7 +4,7 @@
 // Package schedule makes the server's scheduled snapshots: it stores them with package archive and prunes the old
 // ones.
 //
-// Place on the request's path: none. It reads the store beside the requests. No write waits for a snapshot.
+// The package reads the store beside the requests. No write waits for a snapshot.
 //
 // Every member runs the schedule, and only the leader makes snapshots. The place is the schedule's only memory: a
 // snapshot is due when the schedule has a time after that of the newest snapshot in the place. Therefore a new leader

@@ -4,8 +4,7 @@
 // Package standby keeps a directory up to date from the snapshots and the WAL archive in a backup location, and makes a
 // member of it at a failover.
 //
-// Place on the request's path: none. keelsonctl runs a Follower for "snapshot restore --follow", and Promote for
-// "snapshot promote".
+// keelsonctl runs a Follower for "snapshot restore --follow", and Promote for "snapshot promote".
 //
 // The files are in datadir.Dir.Standby: a state file (state.go), and the directory of the store that it names. A store
 // from a newer snapshot is built in a second directory, and the state file switches to it when it is durable

@@ -5,8 +5,6 @@
 // point-in-time recovery. It has the format of the files, and reads them back in order. The server's shipper and
 // keelsonctl share it.
 //
-// Place on the request's path: none.
-//
 // A timeline is one history of the WAL. Its id is random, and new at each restore and each forced new cluster. A
 // snapshot names its timeline in its manifest. Committed entries are equal on all members, so any leader may store any
 // of them, files may overlap, and no write to the backup location needs a condition.

@@ -4,7 +4,7 @@
 // Package space says what a member does as its disk fills. It has all thresholds of free space, measures that space,
 // and recognizes the errors of a full disk. It deletes nothing.
 //
-// Place on the request's path: none. A member measures its disks ten times a second (etcdapi/space.go).
+// A member measures its disks ten times a second (etcdapi/space.go).
 //
 // R is --disk-reserve-bytes. S is the larger of R and DefaultReserve. By default both are 128 MiB.
 //

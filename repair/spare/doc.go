@@ -24,8 +24,6 @@
 // A schedule does not prove that there are backups. So the Keeper goes on until it sees a verified backup of the
 // member's current timeline that is at least as new as the spare snapshot (backups.go).
 //
-// Place on the request's path: none.
-//
 // What always holds, in this order:
 //   - A member that has found corruption deletes nothing. One that refuses to start has no Keeper.
 //   - The spare snapshot gives up its space before the history of objects does, and long before a write is refused.

@@ -4,9 +4,9 @@
 // Package copywatch notices that another process reads the data directory, as backup agents do, and kubeadm before an
 // upgrade.
 //
-// Place on the request's path: none. While Watch.Active says so, the store puts off checkpoints, which change the
-// database file in place, and the log puts off snapshots, which remove files. The history keeps its expired files. The
-// copy then is of one state, whatever its order, and no file vanishes that the copying process has seen in a folder.
+// While Watch.Active says so, the store puts off checkpoints, which change the database file in place, and the log puts
+// off snapshots, which remove files. The history keeps its expired files. The copy then is of one state, whatever its
+// order, and no file vanishes that the copying process has seen in a folder.
 //
 // There is one rule. A copy lasts while another process has a file of the store, its object history or the log open,
 // and for five seconds after such a file that was open for reading is closed. It ends after ten minutes, and the next

@@ -4,7 +4,7 @@
 // Package options reads the settings of a member. The server reads its own with Parse, and keelsonctl those of a member
 // with Inspect, so there is one list of flags.
 //
-// Place on the request's path: none. It runs once at the start, and opens no port and no store.
+// The package runs once at the start, and opens no port and no store.
 //
 // A setting is one row in an options_*.go file. Its flag, its environment variable, its key in the configuration
 // file, its default, its help and the tests of all these follow from the row.

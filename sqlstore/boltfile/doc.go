@@ -4,10 +4,10 @@
 // Package boltfile converts between a keelson database and etcd's backend file: a bbolt file with etcd's buckets, in
 // the schema of etcd 3.7.
 //
-// Place on the request's path: none. A File is what Maintenance.Snapshot sends, which etcdctl, etcdutl and etcd can
-// read, and what a keelson leader sends to an etcd that lags too far behind. It is made while it is read, from a
-// sqldb.Copy, which is the state at one index of the log: see layout.go. A Stream gives slow readers a File, or the
-// copy itself, which a keelson gets. Import makes a database from the file that a leading etcd has sent.
+// A File is what Maintenance.Snapshot sends, which etcdctl, etcdutl and etcd can read, and what a keelson leader sends
+// to an etcd that lags too far behind. It is made while it is read, from a sqldb.Copy, which is the state at one index
+// of the log: see layout.go. A Stream gives slow readers a File, or the copy itself, which a keelson gets. Import makes
+// a database from the file that a leading etcd has sent.
 //
 // Invariants held here (numbers of ARCHITECTURE.md):
 //

@@ -3,7 +3,7 @@
 
 // Package kine makes a keelson database from the SQLite file of kine, the datastore of a k3s server without etcd.
 //
-// Place on the request's path: none. keelsonctl calls Import once, when a cluster moves to keelson.
+// keelsonctl calls Import once, when a cluster moves to keelson.
 //
 // kine has one row per write. The row's id is the revision, so resourceVersions stay what they are. Four things differ
 // from etcd:

@@ -15,8 +15,7 @@ import (
 // so that extra time counts only up to a limit, as in the WAL archive. A jump back counts as much in the other
 // direction, so a clock that is put right again cancels its jump.
 //
-// The rest of a jump is added to the times of the earlier compactions. Their ages then follow from the wall clock, also
-// for an older release that opens the file.
+// The rest of a jump is added to the times of the earlier compactions. Their ages then follow from the wall clock.
 
 // maxJump returns the most that one jump of the clock, or one stop of the member, adds to the age of a version.
 func (r *Retention) maxJump() time.Duration {

@@ -19,8 +19,7 @@ import (
 // entries differently from the others. So each transaction keeps a second sum, of exactly what a start reads: the rows
 // without their values and times, and the small tables.
 //
-// It is stored within settingContentSum, where an older release ignores it, and drops it with its first write. It is
-// there only if all rows have a checksum.
+// This sum is stored within settingContentSum, and only if all rows have a checksum.
 
 // keysFormat follows the sum of the content.
 const keysFormat = " keys %016x"

@@ -17,8 +17,7 @@ import (
 // # The checksum of a row
 //
 // Each row has a CRC-32C of its key, its numbers, its time, and the size and the CRC-32C of its value. Each read checks
-// it. It is in places that older releases of this schema do not look at, so that they can still open and write the
-// file:
+// it. The checksum is in one of two places:
 //
 //   - A row with a whole value has it in the column "checksum".
 //   - In a row with a base, that column is the value's. The row's checksum is in the last four bytes of "value", to

@@ -2,6 +2,4 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package agekey makes the keys with which tests encrypt backups.
-//
-// Place on the request's path: none.
 package agekey

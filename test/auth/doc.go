@@ -5,5 +5,5 @@
 // make every call with users of different permissions and with tokens of all kinds, while users and roles change, and
 // across restarts and snapshots. The etcd is a separate server or a member of the same cluster.
 //
-// Place on the request's path: none. The package consists of tests. It imports only the test harness of keelson.
+// The package consists of tests. It imports only the test harness of keelson.
 package auth

@@ -7,6 +7,4 @@
 // tests stand in for the scheduler and the kubelets of many nodes. They take their commands from docs/helm.md.
 //
 // test/node runs the chart's Pods on a real node. The chart's other checks that ask the cluster are in test/e2e.
-//
-// Place on the request's path: none.
 package chart

@@ -5,6 +5,6 @@
 // leasing, mirror, naming, namespace, ordering, snapshot) and flannel's subnet manager. Each test runs on a single
 // server and on a cluster of three, and expects the same results from both kinds. Most tests kill a member in between.
 //
-// Place on the request's path: none. The package consists of tests and of a program in a separate module (flannel). It
-// imports only the test harness of keelson.
+// The package consists of tests and of a program in a separate module (flannel). It imports only the test harness of
+// keelson.
 package clients

@@ -4,9 +4,9 @@
 // Package harness builds the binaries for tests and runs them as real processes: keelson from this repository, etcd and
 // its tools from their Go modules. A test needs only a Go toolchain, and git for the previous release.
 //
-// Place on the request's path: none. Only test packages import this package, and it imports no package of the server.
-// It controls a server by its command line only. It also makes values that share bases in the store, and values that
-// don't, and gives a cluster a past (Age).
+// Only test packages import this package, and it imports no package of the server. It controls a server by its command
+// line only. It also makes values that share bases in the store, and values that don't, and gives a cluster a past
+// (Age).
 //
 // Of keelson's releases, it builds only PreviousRelease. A test that needs the data of an earlier one reads its
 // Recording.

@@ -10,5 +10,5 @@
 // The files in testdata test the checks. A comment "want check" marks each line where a check must report a finding. On
 // all other lines, a finding is an error.
 //
-// Place on the request's path: none. The package imports no package of keelson.
+// The package imports no package of keelson.
 package lint

@@ -11,6 +11,4 @@
 // docs/monitoring.md, from three minutes of load:
 //
 //	go test ./test/monitoring -run TestMonitoring -count=1 -picture ../../docs/monitoring.svg
-//
-// Place on the request's path: none.
 package monitoring

@@ -4,6 +4,5 @@
 // Command s3 is an S3 server, versitygw, that keeps its objects as files: test/snapshots stores snapshots in it, and
 // damages them there.
 //
-// Place on the request's path: none. It has a separate module, so that versitygw's dependencies are this program's
-// only.
+// The package has a separate module, so that versitygw's dependencies are this program's only.
 package main

@@ -5,5 +5,5 @@
 // clients and members are accepted, with which versions and cipher suites; changed files without a restart; and
 // clusters whose members authenticate by certificates, also together with etcd members.
 //
-// Place on the request's path: none. The package consists of tests. It imports only the test harness of keelson.
+// The package consists of tests. It imports only the test harness of keelson.
 package security

@@ -7,6 +7,4 @@
 // The picture of docs/objects.md is made by
 //
 //	go test ./test/ui -run TestScreenshot -screenshot "$PWD/docs/ui.png"
-//
-// Place on the request's path: none.
 package ui

@@ -6,6 +6,6 @@
 // renewed or lost. The line "renew" on standard input renews the subnet at once; flanneld does so once a day. The
 // program exits when its input ends or the subnet is lost.
 //
-// Place on the request's path: none. The tests in test/clients build and run the program. It has a separate module, so
-// that flannel determines the version of etcd's client for this program only.
+// The tests in test/clients build and run the program. It has a separate module, so that flannel determines the version
+// of etcd's client for this program only.
 package main

@@ -3,6 +3,4 @@
 
 // Package guide reads the commands of the manual, for the tests that run them as they are written. In a page's
 // Markdown, lines that are indented as code are commands, and fenced blocks are files.
-//
-// Place on the request's path: none.
 package guide

@@ -28,6 +28,4 @@
 //
 // The files with which nodes and virtual machines begin are built once, into keelson-node in the user's cache.
 // That directory may be deleted while no test runs.
-//
-// Place on the request's path: none.
 package rig

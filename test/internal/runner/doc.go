@@ -13,6 +13,4 @@
 // Go's own -count repeats the tests in one process and in one order, and each further "go test" would link all
 // binaries again. stress starts a new process for each run, with a new order and the next of 1, 2 and 8 processors.
 // The servers that a test starts inherit that number.
-//
-// Place on the request's path: none.
 package main

@@ -3,6 +3,4 @@
 
 // Package tools finds ready-made programs for the tests, whose builds would take minutes: in the PATH, or through
 // micromamba from conda-forge. A caller builds the program itself if the machine has neither.
-//
-// Place on the request's path: none.
 package tools

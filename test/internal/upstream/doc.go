@@ -16,6 +16,4 @@
 // stays in bin/upstream/SERVER, with the histories and data directories of failed robustness tests.
 //
 // Run nothing heavy beside them: Kubernetes gives an API server ten seconds to start.
-//
-// Place on the request's path: none.
 package upstream
