@@ -27,6 +27,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"keelson.io/keelson/etcdapi/authority"
+	"keelson.io/keelson/etcdapi/objectspb"
 )
 
 // enableAuth makes a root user and enables authentication.
@@ -74,6 +75,7 @@ func TestNobodyMayCallAnything(t *testing.T) {
 		"/v3electionpb.Election/Resign":   &v3electionpb.ResignRequest{Leader: &v3electionpb.LeaderKey{Name: []byte("k"), Key: []byte("k/1"), Rev: 1, Lease: 1}},
 		pb.Watch_Watch_FullMethodName:     &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("k")}}},
 	}
+	requests[objectspb.Objects_Versions_FullMethodName] = &objectspb.VersionsRequest{Ranges: onlyKey("k")}
 	calls := 0
 	for service, info := range n.grpc.GetServiceInfo() {
 		for _, method := range info.Methods {

@@ -57,7 +57,7 @@ func (s *objectsService) Usage(ctx context.Context, r *objectspb.UsageRequest) (
 // rangesOf returns the ranges of a request.
 func rangesOf(r *objectspb.VersionsRequest) (ranges []past.Range, _ error) {
 	if len(r.Ranges) == 0 {
-		return []past.Range{{Key: r.Key, End: r.RangeEnd}}, nil
+		return nil, status.Error(codes.InvalidArgument, "keelson: the request has no ranges. Use keelsonctl 0.7.0 or later")
 	}
 	for _, one := range r.Ranges {
 		ranges = append(ranges, past.Range{Key: one.Key, End: one.RangeEnd})
@@ -158,8 +158,8 @@ func (s *objectsService) period(ctx context.Context, r *objectspb.VersionsReques
 	if err != nil {
 		return nil, err
 	}
-	p := &objectspb.Period{Shorter: s.store.Shorter(key), HasBackups: &s.hasBackups, Ranges: int64(len(r.Ranges)), MaskId: objectspb.MaskID}
-	if p.Apart, err = s.store.Apart(ctx, ranges[:len(r.Ranges)]); err != nil {
+	p := &objectspb.Period{Shorter: s.store.Shorter(key), HasBackups: &s.hasBackups, Ranges: int64(len(ranges)), MaskId: objectspb.MaskID}
+	if p.Apart, err = s.store.Apart(ctx, ranges); err != nil {
 		return nil, err
 	}
 	if p.Since, p.SinceMax, err = s.revisionsAt(ctx, q, r.Since, 0); err != nil {

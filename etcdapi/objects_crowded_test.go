@@ -50,7 +50,7 @@ func TestPeriodOfCrowdedResource(t *testing.T) {
 	} {
 		login, err := c.Authenticate(ctx, test.user, test.user)
 		check(err)
-		r := &objectspb.VersionsRequest{Key: []byte(test.key), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(test.key)), Since: at(before)}
+		r := &objectspb.VersionsRequest{Ranges: allBelow(test.key), Since: at(before)}
 		p, _, err := versionsOf(metadata.AppendToOutgoingContext(ctx, "token", login.Token), objectspb.NewObjectsClient(c.ActiveConnection()), r)
 		check(err)
 		// Only for the Pods themselves is it unknown which of the lost writes were before the time.

@@ -23,6 +23,10 @@ func rangeBelow(dir string) *objectspb.KeyRange {
 	return &objectspb.KeyRange{Key: []byte(dir), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(dir))}
 }
 
+func allBelow(dir string) []*objectspb.KeyRange { return []*objectspb.KeyRange{rangeBelow(dir)} }
+
+func onlyKey(key string) []*objectspb.KeyRange { return []*objectspb.KeyRange{{Key: []byte(key)}} }
+
 // TestVersionsOfRanges covers that one request for several ranges gets what a request for each range gets. Some
 // versions are in the store, some in the history, and some only as stubs.
 func TestVersionsOfRanges(t *testing.T) {
@@ -65,7 +69,7 @@ func TestVersionsOfRanges(t *testing.T) {
 			one := []*objectspb.KeyRange{rangeBelow(dir), {Key: []byte(dir + "1")}, nil}[random.IntN(3)]
 			if one != nil {
 				all.Ranges = append(all.Ranges, one)
-				want = append(want, list(&objectspb.VersionsRequest{Key: one.Key, RangeEnd: one.RangeEnd, Since: since, Withheld: true, Detail: detail})...)
+				want = append(want, list(&objectspb.VersionsRequest{Ranges: []*objectspb.KeyRange{one}, Since: since, Withheld: true, Detail: detail})...)
 			}
 		}
 		got := list(all)
@@ -107,6 +111,7 @@ func TestRangesAreChecked(t *testing.T) {
 	}{
 		"the later grant counts":    {[]*objectspb.KeyRange{configMaps, services}, codes.OK, "5 of 5 bytes"},
 		"one range is denied":       {[]*objectspb.KeyRange{configMaps, secrets, services}, codes.PermissionDenied, ""},
+		"there is no range":         {nil, codes.InvalidArgument, ""},
 		"the order is wrong":        {[]*objectspb.KeyRange{services, configMaps}, codes.InvalidArgument, ""},
 		"a range is there twice":    {[]*objectspb.KeyRange{configMaps, configMaps}, codes.InvalidArgument, ""},
 		"a range goes to the end":   {[]*objectspb.KeyRange{configMaps, {Key: services.Key, RangeEnd: []byte{0}}}, codes.InvalidArgument, ""},

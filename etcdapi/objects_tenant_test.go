@@ -36,7 +36,7 @@ func TestVersionsOfFormerTenant(t *testing.T) {
 			t.Fatal(err)
 		}
 		p, got, err := versionsOf(metadata.AppendToOutgoingContext(ctx, "token", login.Token), objectspb.NewObjectsClient(c.ActiveConnection()),
-			&objectspb.VersionsRequest{Key: []byte("/t1/"), RangeEnd: []byte("/t10"), Withheld: withheld})
+			&objectspb.VersionsRequest{Ranges: allBelow("/t1/"), Withheld: withheld})
 		got = fmt.Sprintf("from %d and %d, %v: %s", p.GetOldest(), p.GetNamed(), p.GetRestricted(), got)
 		if err != nil || got != want {
 			t.Errorf("%s gets\n%s (%v), want\n%s", user, got, err, want)
@@ -76,7 +76,7 @@ func TestPageOfFormerTenant(t *testing.T) {
 			t.Fatal(err)
 		}
 		p, _, err := versionsOf(metadata.AppendToOutgoingContext(ctx, "token", login.Token), objectspb.NewObjectsClient(c.ActiveConnection()),
-			&objectspb.VersionsRequest{Key: []byte("/t1/"), RangeEnd: []byte("/t10"), Since: revision(3), Until: revision(3), Limit: 1})
+			&objectspb.VersionsRequest{Ranges: allBelow("/t1/"), Since: revision(3), Until: revision(3), Limit: 1})
 		if err != nil || string(p.NextKey) != want {
 			t.Errorf("the page of %s ends before %q (%v), want %q", user, p.GetNextKey(), err, want)
 		}

@@ -75,7 +75,8 @@ func TestUsage(t *testing.T) {
 	if _, err := objects.Usage(asReader, &objectspb.UsageRequest{Key: []byte("/registry/pods/"), RangeEnd: []byte("/registry/pods0")}); err != nil {
 		t.Errorf("a user who may read pods: %v", err)
 	}
-	if _, _, err := versionsOf(asReader, objects, &objectspb.VersionsRequest{Key: []byte{0}, RangeEnd: []byte{0}}); status.Code(err) != codes.PermissionDenied {
+	everything := []*objectspb.KeyRange{{Key: []byte{0}, RangeEnd: []byte{0}}}
+	if _, _, err := versionsOf(asReader, objects, &objectspb.VersionsRequest{Ranges: everything}); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("a user who may read pods reads the versions of everything: %v", err)
 	}
 }
@@ -101,17 +102,17 @@ func TestVersions(t *testing.T) {
 	}
 	last := first.Header.Revision + 3
 	objects := objectspb.NewObjectsClient(c.ActiveConnection())
-	one := &objectspb.VersionsRequest{Key: []byte(key)}
+	one := &objectspb.VersionsRequest{Ranges: onlyKey(key)}
 	all := fmt.Sprintf("%d of %d bytes, %d of 1 bytes, %d deleted", last-3, len(large), last-2, last)
 	for _, test := range []struct {
 		request *objectspb.VersionsRequest
 		want    string
 	}{
 		{one, all},
-		{&objectspb.VersionsRequest{Key: []byte("/registry/pods/"), RangeEnd: []byte("/registry/pods0"), Since: revision(last - 1), Changed: true},
+		{&objectspb.VersionsRequest{Ranges: allBelow("/registry/pods/"), Since: revision(last - 1), Changed: true},
 			fmt.Sprintf("%d of 1 bytes, %d deleted", last-2, last)},
-		{&objectspb.VersionsRequest{Key: []byte(key), Since: at(next), Until: at(next)}, fmt.Sprintf("%d of %d bytes", last-3, len(large))},
-		{&objectspb.VersionsRequest{Key: []byte(key), Since: revision(last)}, ""},
+		{&objectspb.VersionsRequest{Ranges: onlyKey(key), Since: at(next), Until: at(next)}, fmt.Sprintf("%d of %d bytes", last-3, len(large))},
+		{&objectspb.VersionsRequest{Ranges: onlyKey(key), Since: revision(last)}, ""},
 	} {
 		for _, compacted := range []string{"before", "after"} {
 			period, got, err := versionsOf(ctx, objects, test.request)
@@ -134,7 +135,7 @@ func TestVersions(t *testing.T) {
 func TestPageOfLaterRevision(t *testing.T) {
 	c := startNode(t, t.TempDir(), Options{}).client()
 	_, _, err := versionsOf(testContext(t), objectspb.NewObjectsClient(c.ActiveConnection()),
-		&objectspb.VersionsRequest{Key: []byte("/a/"), RangeEnd: []byte("/a0"), Since: revision(9), Until: revision(9), Limit: 1})
+		&objectspb.VersionsRequest{Ranges: allBelow("/a/"), Since: revision(9), Until: revision(9), Limit: 1})
 	if !errors.Is(rpctypes.Error(err), rpctypes.ErrFutureRev) {
 		t.Errorf("the error is %v", err)
 	}
@@ -158,7 +159,7 @@ func TestLargeVersionsAreCounted(t *testing.T) {
 	defer open()
 	done := make(chan error, 1)
 	go func() {
-		_, _, err := versionsOf(ctx, objectspb.NewObjectsClient(stalled.ActiveConnection()), &objectspb.VersionsRequest{Key: []byte(key)})
+		_, _, err := versionsOf(ctx, objectspb.NewObjectsClient(stalled.ActiveConnection()), &objectspb.VersionsRequest{Ranges: onlyKey(key)})
 		done <- err
 	}()
 	eventually(t, "the versions and their encoded form are counted", func() bool { return n.inFlight() >= 2*valueBytes })

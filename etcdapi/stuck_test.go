@@ -179,6 +179,7 @@ func TestForgottenStreamsAreCut(t *testing.T) {
 	reader.Go(func() {
 		for reading.Err() == nil {
 			_, _ = forgetful.Get(reading, "small") // fails when the connection is closed
+			<-time.After(10 * time.Millisecond)    // far less than the stall timeout
 		}
 	})
 	if err := list(testContext(t), n.client()); err != nil {
@@ -190,7 +191,7 @@ func TestForgottenStreamsAreCut(t *testing.T) {
 
 func listVersions(ctx context.Context, c *clientv3.Client) error {
 	_, _, err := versionsOf(ctx, objectspb.NewObjectsClient(c.ActiveConnection()), &objectspb.VersionsRequest{
-		Key: []byte("key/"), RangeEnd: []byte("key0"),
+		Ranges: allBelow("key/"),
 	})
 	return err
 }

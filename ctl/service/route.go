@@ -172,8 +172,6 @@ func failureOf(response *http.Response) *Failure {
 	case failure.Code == http.StatusUnauthorized:
 		failure.Message = "kube-apiserver does not know your credential. If kubectl works with it, then a proxy such as " +
 			"Rancher's has issued it. Use a kubeconfig whose token or certificate kube-apiserver itself accepts"
-	case failure.Code == http.StatusMethodNotAllowed:
-		failure.Message = "it runs an older version of keelsonctl, which only serves kubectl. Ask an administrator to upgrade it"
 	}
 	return failure
 }

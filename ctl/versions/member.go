@@ -123,9 +123,6 @@ func (m *Member) Read(ctx context.Context, q Query, fn func(Version) error) (p P
 			err = errTurned
 		}
 	}
-	if errors.Is(err, errOlder) && m.switchMember(ctx, &q, missingAll) {
-		err = errTurned
-	}
 	if errors.Is(err, errTurned) {
 		err = m.versions(ctx, &q, &p, pass, func() bool { return false })
 	}
@@ -150,7 +147,7 @@ func readError(q *Query, err error) error {
 // errTurned says that another member is to be asked.
 var errTurned = errors.New("another member has a more complete history")
 
-// errOlder refuses a member that would ignore what a request leaves out.
+// errOlder refuses a member that has ignored the ranges. Its empty answer would look as if nothing had happened.
 var errOlder = errors.New("the member runs an older version of keelson than this keelsonctl needs. " +
 	"Restart the member with the new version, or use the keelsonctl of the member's version")
 

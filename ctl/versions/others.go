@@ -91,9 +91,6 @@ func (m *Member) periodAt(ctx context.Context, conn *grpc.ClientConn, q *Query) 
 	if err != nil {
 		return Period{}, err
 	}
-	if r.Period.Ranges == 0 {
-		return Period{}, errOlder
-	}
 	return q.period(r.Period), nil
 }
 

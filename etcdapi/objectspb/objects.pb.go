@@ -295,9 +295,6 @@ func (x *Usage) GetWatchers() int64 {
 
 type VersionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The range, as in etcd's RangeRequest. It is ignored if there are ranges.
-	Key      []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	RangeEnd []byte `protobuf:"bytes,2,opt,name=range_end,json=rangeEnd,proto3" json:"range_end,omitempty"`
 	// The period. It begins with the first revision unless since is given, and ends with the newest one unless until is.
 	Since *Moment `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
 	Until *Moment `protobuf:"bytes,4,opt,name=until,proto3" json:"until,omitempty"`
@@ -310,10 +307,8 @@ type VersionsRequest struct {
 	// The Period is still that of the whole range.
 	FromKey []byte `protobuf:"bytes,7,opt,name=from_key,json=fromKey,proto3" json:"from_key,omitempty"`
 	Limit   int64  `protobuf:"varint,8,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Ranges in the order of their keys, which do not overlap. The user needs the permission to read each one, and the
-	// Period is that of the range whose history begins last. A page can only be of a single range.
-	//
-	// A member before 0.7.0 ignores this field and the later ones. Leave key empty, so that such a member sends no version.
+	// One or more ranges in the order of their keys, which do not overlap. The user needs the permission to read each one,
+	// and the Period is that of the range whose history begins last. A page can only be of a single range.
 	Ranges []*KeyRange `protobuf:"bytes,9,rep,name=ranges,proto3" json:"ranges,omitempty"`
 	Detail Detail      `protobuf:"varint,10,opt,name=detail,proto3,enum=keelson.objects.v1.Detail" json:"detail,omitempty"`
 	// Replace the data and the annotations of Secrets by digests, which only tell whether a value has changed. An
@@ -356,20 +351,6 @@ func (x *VersionsRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use VersionsRequest.ProtoReflect.Descriptor instead.
 func (*VersionsRequest) Descriptor() ([]byte, []int) {
 	return file_etcdapi_objectspb_objects_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *VersionsRequest) GetKey() []byte {
-	if x != nil {
-		return x.Key
-	}
-	return nil
-}
-
-func (x *VersionsRequest) GetRangeEnd() []byte {
-	if x != nil {
-		return x.RangeEnd
-	}
-	return nil
 }
 
 func (x *VersionsRequest) GetSince() *Moment {
@@ -1004,10 +985,8 @@ const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
 	"\aobjects\x18\x04 \x01(\x03R\aobjects\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12#\n" +
 	"\rhistory_bytes\x18\x06 \x01(\x03R\fhistoryBytes\x12\x1a\n" +
-	"\bwatchers\x18\a \x01(\x03R\bwatchers\"\xe2\x03\n" +
-	"\x0fVersionsRequest\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
-	"\trange_end\x18\x02 \x01(\fR\brangeEnd\x120\n" +
+	"\bwatchers\x18\a \x01(\x03R\bwatchers\"\xbf\x03\n" +
+	"\x0fVersionsRequest\x120\n" +
 	"\x05since\x18\x03 \x01(\v2\x1a.keelson.objects.v1.MomentR\x05since\x120\n" +
 	"\x05until\x18\x04 \x01(\v2\x1a.keelson.objects.v1.MomentR\x05until\x12\x18\n" +
 	"\achanged\x18\x05 \x01(\bR\achanged\x12\x1a\n" +
@@ -1019,7 +998,7 @@ const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
 	" \x01(\x0e2\x1a.keelson.objects.v1.DetailR\x06detail\x12!\n" +
 	"\fmask_secrets\x18\v \x01(\bR\vmaskSecrets\x12%\n" +
 	"\x0eonly_deletions\x18\f \x01(\bR\ronlyDeletions\x12!\n" +
-	"\fonly_pending\x18\r \x01(\bR\vonlyPending\"9\n" +
+	"\fonly_pending\x18\r \x01(\bR\vonlyPendingJ\x04\b\x01\x10\x02J\x04\b\x02\x10\x03\"9\n" +
 	"\bKeyRange\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
 	"\trange_end\x18\x02 \x01(\fR\brangeEnd\"B\n" +
