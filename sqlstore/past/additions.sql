@@ -32,5 +32,5 @@ CREATE TABLE IF NOT EXISTS stub_run (
   size     INTEGER NOT NULL  -- of its stubs
 );
 
--- The last compaction whose stubs are here.
+-- The last compaction whose stubs are here. Only the step to version 3 reads it.
 CREATE TABLE IF NOT EXISTS stub_through (revision INTEGER NOT NULL);

@@ -26,3 +26,8 @@ CREATE INDEX block_range ON block (run, last_key, first_key, resource, oldest, s
 INSERT INTO sqlite_sequence SELECT 'block', coalesce(max(id), 0) FROM inline_block;
 
 CREATE INDEX moment_revision ON moment (revision);
+
+-- Every compaction of version 3 leaves stubs. If the last one before the upgrade has left none, the stubs begin after it.
+INSERT INTO complete
+  SELECT 'secrets/stubs', revision FROM through WHERE revision NOT IN (SELECT revision FROM stub_through)
+  ON CONFLICT DO UPDATE SET revision = max(revision, excluded.revision);

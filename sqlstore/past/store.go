@@ -250,7 +250,7 @@ func (s *Store) Continue(ctx context.Context, o Owner, c Compactions) {
 		case max(through, newest) > c.Scheduled:
 			return errAhead
 		}
-		err = errors.Join(continueStubs(ctx, tx, through), dropUnfinished(ctx, tx, through))
+		err = dropUnfinished(ctx, tx, through)
 		if through != c.Scheduled && !inUse {
 			err = errors.Join(err, begin(ctx, tx, c.Scheduled))
 		}
@@ -313,8 +313,7 @@ func complete(ctx context.Context, tx *sql.Tx, resource string, revision int64) 
 }
 
 func setThrough(ctx context.Context, tx *sql.Tx, revision int64) error {
-	_, err := tx.ExecContext(ctx, `DELETE FROM through; INSERT INTO through VALUES (?1);
-		DELETE FROM stub_through; INSERT INTO stub_through VALUES (?1)`, revision)
+	_, err := tx.ExecContext(ctx, "DELETE FROM through; INSERT INTO through VALUES (?)", revision)
 	return err
 }
 

@@ -63,16 +63,6 @@ func (r *Run) writeStubs(ctx context.Context, tx *sql.Tx) error {
 	return err
 }
 
-// continueStubs records that stubs are missing if an older release has compacted last.
-func continueStubs(ctx context.Context, tx *sql.Tx, through int64) error {
-	var have int64
-	err := tx.QueryRowContext(ctx, "SELECT coalesce(max(revision), -1) FROM stub_through").Scan(&have)
-	if err != nil || have == through {
-		return err
-	}
-	return errors.Join(complete(ctx, tx, stubs, through), setThrough(ctx, tx, through))
-}
-
 // dropStubs deletes the stubs of the compactions up to a revision.
 func dropStubs(ctx context.Context, tx *sql.Tx, revision int64) error {
 	var last sql.NullInt64

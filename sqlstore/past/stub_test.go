@@ -135,17 +135,30 @@ func TestStubsCountTowardTheSize(t *testing.T) {
 	}
 }
 
-// TestStubsAfterOlderRelease: a release that keeps no stubs has compacted in between.
-func TestStubsAfterOlderRelease(t *testing.T) {
-	f := newFixture(t, DefaultRetention)
-	f.compactSecrets(1, 11)
-	f.exec("UPDATE through SET revision = 50")
-	for range 2 {
-		f.close()
-		f.open(Compactions{50, 50})
-		if got := f.begins("/registry/"); got != [2]int64{0, 50} {
-			t.Errorf("the history begins at %v", got)
-		}
+// TestStubsAfterUpgrade wants the stubs to begin after the last compaction of a release that kept none.
+func TestStubsAfterUpgrade(t *testing.T) {
+	for name, test := range map[string]struct {
+		record string
+		named  int64
+	}{
+		"the release kept stubs":       {"INSERT INTO stub_through VALUES (50)", 0},
+		"only an earlier one kept any": {"INSERT INTO stub_through VALUES (11)", 50},
+		"no release kept any":          {"DROP TABLE stub_through", 50},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, DefaultRetention)
+			f.compactSecrets(1, 11)
+			f.compactSecrets(11, 50)
+			f.exec(test.record)
+			f.asVersion2(Compactions{50, 50})
+			for range 2 {
+				if got := f.begins("/registry/")[1]; got != test.named {
+					t.Errorf("every write is known from revision %d on, want %d", got, test.named)
+				}
+				f.close()
+				f.open(Compactions{50, 50})
+			}
+		})
 	}
 }
 
