@@ -77,6 +77,19 @@ func serve(ctx context.Context, caller cli.Streams, dial dialer, silence time.Du
 		return err
 	}
 	context.AfterFunc(ctx, func() { _ = mux.Close() })
+	// The multiplexer only ends after its last read and write, and nothing interrupts those on the standard streams.
+	ended := make(chan error, 1)
+	go func() { ended <- accept(ctx, mux, dial) }()
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+// accept forwards each new stream, until the multiplexer ends.
+func accept(ctx context.Context, mux *smux.Session, dial dialer) error {
 	for {
 		stream, err := mux.AcceptStream()
 		if errors.Is(err, smux.ErrInvalidProtocol) {
