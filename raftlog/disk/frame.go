@@ -4,9 +4,11 @@
 package disk
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
@@ -184,16 +186,13 @@ func frameAt(b []byte, off int64) (r record, end int64, err error) {
 
 // isZero says that b has no bit set.
 func isZero(b []byte) bool {
-	for len(b) >= 8 {
-		if binary.LittleEndian.Uint64(b) != 0 {
-			return false
-		}
-		b = b[8:]
-	}
-	for _, c := range b {
-		if c != 0 {
+	for part := range slices.Chunk(b, len(zeroPage)) {
+		if !bytes.Equal(part, zeroPage[:len(part)]) {
 			return false
 		}
 	}
 	return true
 }
+
+// zeroPage lets isZero compare many bytes at a time. The free end of a segment has up to 64 MB.
+var zeroPage [4096]byte
