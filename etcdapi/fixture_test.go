@@ -30,9 +30,13 @@ import (
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/past"
 	"keelson.io/keelson/sqlstore/sqldb"
+	"keelson.io/keelson/test/testcases"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testcases.SmallSegments()
+	goleak.VerifyTestMain(m)
+}
 
 // node is a whole server in this process: store, log and API on a port.
 type node struct {

@@ -13,9 +13,13 @@ import (
 	"go.uber.org/goleak"
 
 	"keelson.io/keelson/internal/defaults"
+	"keelson.io/keelson/test/testcases"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testcases.SmallSegments()
+	goleak.VerifyTestMain(m)
+}
 
 const (
 	testMember  = 0xa1

@@ -23,7 +23,10 @@ import (
 	"keelson.io/keelson/test/testcases"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testcases.SmallSegments()
+	goleak.VerifyTestMain(m)
+}
 
 var testIdentity = Identity{MemberID: 0xa1, ClusterID: 0xc1}
 

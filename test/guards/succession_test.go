@@ -203,6 +203,6 @@ func runReplaced(t *testing.T, s *harness.Server) {
 func copyOf(t *testing.T, dir string) string {
 	t.Helper()
 	copied := filepath.Join(t.TempDir(), filepath.Base(dir))
-	check(t, os.CopyFS(copied, os.DirFS(dir)))
+	run(t, "", "cp", "--recursive", dir, copied) // unlike os.CopyFS, cp keeps the holes in the WAL
 	return copied
 }

@@ -4,9 +4,11 @@
 package harness
 
 import (
+	"archive/tar"
 	"bytes"
+	"errors"
+	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -38,11 +40,56 @@ func Recording(t testing.TB, commit string) string {
 	defer archive.Close()
 
 	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), "tar", "--extract", "--no-same-owner", "--touch", "--file=-")
-	cmd.Dir = dir
-	cmd.Stdin = archive
-	if text, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("harness: unpack the recording of %s: %v\n%s", commit, err, text)
+	if err := extract(tar.NewReader(archive), dir); err != nil {
+		t.Fatalf("harness: unpack the recording of %s: %v", commit, err)
 	}
 	return dir
+}
+
+// extract writes the directories and files of an archive to dir.
+func extract(archive *tar.Reader, dir string) error {
+	for {
+		header, err := archive.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		path := filepath.Join(dir, header.Name)
+		if header.Typeflag == tar.TypeDir {
+			err = os.MkdirAll(path, header.FileInfo().Mode())
+		} else {
+			err = writeSparse(path, header, archive)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// writeSparse leaves holes for the zeros in a file. A recording has up to 700 MB of them, at the ends of its WAL
+// segments.
+func writeSparse(path string, header *tar.Header, content io.Reader) (err error) {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, header.FileInfo().Mode())
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	const blockBytes = 64 << 10
+	buffer := make([]byte, blockBytes)
+	zeros := make([]byte, blockBytes)
+	for offset := int64(0); offset < header.Size; offset += blockBytes {
+		block := buffer[:min(blockBytes, header.Size-offset)]
+		if _, err := io.ReadFull(content, block); err != nil {
+			return err
+		}
+		if bytes.HasPrefix(zeros, block) {
+			continue
+		}
+		if _, err := file.WriteAt(block, offset); err != nil {
+			return err
+		}
+	}
+	return file.Truncate(header.Size)
 }
