@@ -28,7 +28,7 @@ import (
 	"keelson.io/keelson/sqlstore/watch"
 )
 
-var flips = flag.Int("flips", 1000, "seeds of TestFlippedBit; a tenth of them with -short")
+var flips = flag.Int("flips", 1000, "seeds of TestFlippedBit; one in 25 with -short")
 
 // quickClock runs a thousand times as fast, because reads wait seconds for a disk that may recover.
 type quickClock struct {
@@ -170,7 +170,7 @@ func TestFlippedBit(t *testing.T) {
 	seeds := *flips
 	noticed := 0
 	if testing.Short() {
-		seeds /= 10
+		seeds /= 25
 	}
 	for seed := range seeds {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {

@@ -28,7 +28,11 @@ var depth = flag.Int("depth", 5, "Length of the sequences of TestSearch.")
 func TestSearch(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	x := newSearch(fault{})
-	if found := x.run(*depth, t.Logf); found != "" {
+	length := *depth
+	if testing.Short() { // the last step is nine tenths of the work
+		length--
+	}
+	if found := x.run(length, t.Logf); found != "" {
 		t.Fatal(found)
 	}
 	for _, cause := range []Cause{OtherClusterStarts, HasSuccessor, ParentContinued, ReusesRevisions, LacksWrites} {

@@ -42,7 +42,7 @@ func TestHistoryRights(t *testing.T) {
 	p := writeMarkedPast(t, rand.New(rand.NewPCG(*serveSeed, 2)))
 	count := 48
 	if testing.Short() {
-		count = 15
+		count = 9
 	}
 	tally := map[string]int{}
 	var visitors []*visitor

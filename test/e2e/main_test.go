@@ -105,6 +105,7 @@ func startShared(ctx context.Context, dir string) error {
 		Kubernetes:      kubernetes,
 		Secure:          true,
 		CompactionEvery: compactionEvery,
+		ComponentEnv:    []string{"GOGC=400"}, // memory for time
 	}
 	if kubernetes.Minor() >= compressesSince {
 		env.options.CompressionFile = filepath.Join(builder.RepoDir(), "test", "e2e", "testdata", "compression.yaml")

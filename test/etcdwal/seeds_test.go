@@ -24,13 +24,14 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/test/testcases"
 )
 
 var seeds = flag.Int("seeds", 6, "number of seeds; six have each version of etcd with one member and with three")
 
 func TestSeeds(t *testing.T) {
 	t.Parallel()
-	for seed := range *seeds {
+	for seed := range testcases.Count(*seeds) {
 		kind := []harness.Kind{harness.Etcd, harness.Etcd36, harness.Etcd35}[seed%3]
 		size := []int{1, 3}[seed%2]
 		t.Run(fmt.Sprintf("%d-%s-%d", seed, kind, size), func(t *testing.T) {

@@ -24,6 +24,7 @@ import (
 
 	"keelson.io/keelson/test/forgetfs"
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/test/testcases"
 )
 
 var (
@@ -52,7 +53,7 @@ func TestLostFlushes(t *testing.T) {
 func (m *machine) tryStates(t *testing.T, try func(*testing.T, *rand.Rand, cut) (outcome string)) {
 	counts := map[string]int{}
 	random := rand.New(rand.NewPCG(*seed, 2+uint64(m.kind)))
-	for i := range *states {
+	for i := range testcases.Count(*states) {
 		c := cut{
 			period: []time.Duration{time.Second, 5 * time.Second, longestPeriod}[i%3],
 			share:  []float64{0.02, 0.1, 0.5, 0.9}[random.IntN(4)],
