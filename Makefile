@@ -34,9 +34,10 @@ NO_RACE_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*_test.go' '^func (
 
 # The go command for tests, make run and make demo. All that it compiles, also from within a test, has the same flags, so nothing is
 # compiled twice.
-# The compiler is faster without data for debuggers, and with fewer garbage collections. GOGC goes to its tools alone: the
-# servers under test must keep their own pace. Half of the code is Kubernetes', which compiles a quarter faster without inlining.
-TEST_ENV = GOFLAGS="$$($(GO) env GOFLAGS) -tags=$(TAGS) -gcflags=all=-dwarf=false '-gcflags=k8s.io/...=-dwarf=false -l' \
+# The compiler is faster without data for debuggers, and with fewer garbage collections. GOGC goes to its tools alone: the servers
+# under test must keep their own pace. Most of the code is Kubernetes' or keelsonctl's, and compiles a quarter faster without inlining.
+NOT_INLINED = k8s.io/... cel.dev/... keelson.io/keelson/ctl/...
+TEST_ENV = GOFLAGS="$$($(GO) env GOFLAGS) -tags=$(TAGS) -gcflags=all=-dwarf=false $(NOT_INLINED:%='-gcflags=%=-dwarf=false -l') \
 	'-toolexec=env GOGC=400 GOMEMLIMIT=3GiB'"
 TEST_GO = $(TEST_ENV) $(GO)
 
@@ -45,6 +46,10 @@ TEST = $(TEST_GO) test -vet=off -count=1
 
 # The quick tests take a result from go's cache if nothing that it depends on has changed. FRESH=1 runs them all.
 QUICK = $(TEST_GO) test -vet=off -short $(if $(FRESH),-count=1)
+
+# With their small heaps, the packages' own tests would spend a fifth of their time on garbage collections. Package harness keeps
+# this setting from the servers that a test starts.
+LESS_GC = env GOGC=400
 
 # The time limit of a package of long tests. With empty caches, one may compile and lint for half an hour on two cores.
 LONG = -timeout 60m
@@ -115,9 +120,9 @@ only = -run "^($$(echo $(1) | tr ' ' '|'))$$"
 
 # make test has all tests of QUICK_PACKAGES that -short does not skip, and QUICK_TESTS of QUICK_OTHERS. The packages that
 # take longest come first.
-QUICK_PACKAGES = ./etcdapi ./sqlstore/sqldb ./test/conformance ./raftlog ./sqlstore ./test/model $(UNITS:%=./%/...) ./test/internal/runner ./test/ports
-QUICK_OTHERS = ./test/migrate ./test/restore ./test/sim
-QUICK_TESTS = TestTakeOver TestRestoreAt TestSeeds
+QUICK_PACKAGES = ./test/conformance ./etcdapi ./sqlstore/sqldb ./raftlog ./sqlstore ./test/model $(UNITS:%=./%/...) ./test/internal/runner ./test/ports
+QUICK_OTHERS = ./test/guards ./test/migrate ./test/restore
+QUICK_TESTS = TestStoredFormats TestTakeOver TestRestoreAt
 QUICK_FAULTS = TestKill
 
 # Many tests wait for elections and disks, so more packages run at once than there are processors.
@@ -126,46 +131,63 @@ AT_ONCE = $$(($$(getconf _NPROCESSORS_ONLN) + 3))
 # gotestsum makes one report of several go commands, and ends it with the tests that were skipped and those that have failed.
 REPORT = $(TEST_GO) tool -modfile=test/harness/gotestsum/go.mod -n gotestsum
 
-# The runner ends a package whose tests hang, and names those tests. make stress has it save the test binaries instead.
+# The runner ends a package whose tests hang, and names those tests. So a package needs no limit on its total time, which would
+# depend on the machine. make stress has the runner save the test binaries instead.
 RUNNER = $(TEST_GO) tool -n runner
-QUICK_EXEC = -json -exec "'$$($(RUNNER))' watch"
+WATCHED = -timeout 0 -json -exec "$(LESS_GC) '$$($(RUNNER))' watch"
+
+# The programs that most tests of processes run. They are built once, before the first test. A cached result counts only while its
+# programs have the same modification times. go build renews those times even if it has nothing to do, and install -C does not.
+TEST_PROGRAMS = $(CURDIR)/bin/test
+check stress test test-integration test-race: export KEELSON_TEST_PROGRAMS = $(TEST_PROGRAMS)
+BUILD_FOR_TESTS = $(TEST_GO) build -buildvcs=false -ldflags=-s
+
+.PHONY: test-programs
+test-programs:
+	@$(BUILD_FOR_TESTS) -o bin/built/ $(PROGRAMS) go.etcd.io/etcd/etcdutl/v3 go.etcd.io/etcd/etcdctl/v3
+	@$(BUILD_FOR_TESTS) -o bin/built/etcd go.etcd.io/etcd/server/v3
+	@mkdir -p "$(TEST_PROGRAMS)" && install -C bin/built/* "$(TEST_PROGRAMS)"
 
 .PHONY: test
 test: ## Run the quick tests. They need nothing but Go and make.
-	@echo "make test: compiling. The first time, this takes three to eight minutes on two cores: it includes SQLite, etcd and Kubernetes' libraries."
-	@$(TEST_GO) list -export -deps -test $(QUICK_PACKAGES) $(QUICK_OTHERS) ./test/guards ./test/cluster tool > /dev/null
-	@echo "make test: testing"
-	@"$$($(REPORT))" --format=standard-quiet --raw-command -- $(MAKE) -s --no-print-directory -k -j3 quick-packages quick-processes quick-guards
+	@echo "make test: compiling. The first time, this takes 4 to 14 minutes on two cores: it includes SQLite, etcd and Kubernetes' libraries."
+	@$(TEST_GO) list -export -deps -test $(QUICK_PACKAGES) $(QUICK_OTHERS) ./test/cluster tool > /dev/null
+	@$(MAKE) -s --no-print-directory test-programs
+	@echo "make test: testing. This takes 3 to 9 minutes on two cores."
+	@"$$($(REPORT))" --format=standard-quiet --raw-command -- $(MAKE) -s --no-print-directory -k -j2 quick-packages quick-processes
 	@echo "Not run, because they need root, further programs or much time:"
-	@echo "  make test-integration   the linters, a real control plane, S3, the oracle of the backups, partitions, power cuts,"
-	@echo "                          and all cases of the random tests of crashes, which were shortened here"
+	@echo "  make test-integration   the linters, the data of all releases, a real control plane, S3, partitions, power cuts,"
+	@echo "                          the manual's commands, and more cases of the random tests, which were shortened here"
 	@echo "  make test-race          the race detector, which needs a C compiler"
 	@echo "  make test-all           those in their long form, the previous keelson, earlier releases of etcd, kubeadm, Helm, Prometheus, a browser"
 
-.PHONY: quick-packages quick-processes quick-guards quick-only
+# Go's cache has no test binaries, and linking them takes half as long as running them. If the results may not be reused, the
+# binaries stay in bin/linked (2 GB), and the go command only links those that have changed.
+KEEP_LINKED = $(if $(FRESH),-o bin/linked/)
+
+.PHONY: quick-packages quick-processes quick-only
 quick-packages:
-	$(QUICK) $(QUICK_EXEC) -timeout 20m -p $(AT_ONCE) $(QUICK_PACKAGES)
+	$(QUICK) $(WATCHED) $(KEEP_LINKED) -p $(AT_ONCE) $(QUICK_PACKAGES)
 quick-processes:
-	$(QUICK) $(QUICK_EXEC) -p 1 $(QUICK_OTHERS) $(call only,$(QUICK_TESTS))
-	$(QUICK) $(QUICK_EXEC) ./test/cluster $(call only,$(QUICK_FAULTS)) -rounds 1
-quick-guards:
-	$(QUICK) $(QUICK_EXEC) -parallel 6 ./test/guards
+	$(QUICK) $(WATCHED) -p 1 $(QUICK_OTHERS) $(call only,$(QUICK_TESTS))
+	$(QUICK) $(WATCHED) ./test/cluster $(call only,$(QUICK_FAULTS)) -rounds 1
 quick-only:
-	$(QUICK) $(QUICK_EXEC) $(ONLY)
+	$(QUICK) $(WATCHED) $(ONLY)
 
 # ONLY replaces the quick tests by arguments of go test, such as ONLY='./etcdapi -run TestGateway'.
 RUNS ?= 30
 STRESS_DIR = $(CURDIR)/bin/stress
 
 .PHONY: stress
-stress: ## Look for flaky tests: run each quick test RUNS times, shuffled, with 1, 2 and 8 processors, on a busy CPU.
+stress: test-programs ## Look for flaky tests: run each quick test RUNS times, shuffled, with 1, 2 and 8 processors, on a busy CPU.
 	@rm -rf "$(STRESS_DIR)" && mkdir -p "$(STRESS_DIR)"
 	@echo "make stress: compiling"
-	@$(MAKE) -s FRESH=1 QUICK_EXEC="-exec \"'$$($(RUNNER))' keep '$(STRESS_DIR)'\"" \
-		$(if $(ONLY),quick-only,quick-packages quick-processes quick-guards) > /dev/null
+	@$(MAKE) -s FRESH=1 WATCHED="-timeout 0 -exec \"'$$($(RUNNER))' keep '$(STRESS_DIR)'\"" \
+		$(if $(ONLY),quick-only,quick-packages quick-processes) > /dev/null
 	@$(TEST_GO) tool runner stress -runs $(RUNS) $(STRESS_FLAGS) "$(STRESS_DIR)"
 
-INTEGRATION_PACKAGES = ./test/auth ./test/compat/rpc ./test/etcdwal ./test/migrate ./test/objects ./test/powercut ./test/restore ./test/security ./test/snapshots
+INTEGRATION_PACKAGES = ./test/auth ./test/compat/rpc ./test/etcdwal ./test/migrate ./test/objects ./test/powercut ./test/restore \
+	./test/security ./test/sim ./test/snapshots
 INTEGRATION_TESTS = TestCallsAsEtcd TestMethods TestWithoutSettings TestGiveBack TestUndeleteNamespace TestRestore TestRehearse TestRecover \
 	TestCopiesBesideProduction TestMixedClusterKnowsItsMembers TestContinuousBackup TestStandby TestOnlyMemberRestoresItself TestOldMembersWait \
 	TestKeptSecretsAreMasked TestFallbackKeepsObjectsApart TestSeeds TestUndoFromWAL TestFilesOfOtherHistories TestBrokenWAL \
@@ -177,33 +199,44 @@ INTEGRATION_FAULTS = TestPartitions TestPower TestSickMember TestStreamsOutlastS
 	TestCorruptMemberServesSoundRows TestReadErrorReplacesNoMember
 INTEGRATION_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles TestUndoPlan TestUndoByDefault TestUndoManual TestServe TestDelegated TestPlugin TestUndoUnderKMS \
 	TestHistoryRights TestHistoryService
-INTEGRATION_GUARDS = TestLint TestLintGuard
+INTEGRATION_GUARDS = TestLint TestLintGuard TestRecordedData
+# The pages of the manual whose commands run for each change.
+INTEGRATION_DOCS = docs/backup.md docs/objects.md docs/reference/backups.md docs/restore.md docs/upgrade.md
 
 # With -short, these tests go through only a part of their random cases.
-SEARCH_PACKAGES = ./raftlog/disk ./sqlstore/sqldb ./sqlstore
-SEARCHES = TestPowerLoss TestKill TestFlippedBit TestPurgeBesideTheWriter TestRandomHistories
+SEARCH_PACKAGES = ./raftlog/disk ./server/start ./sqlstore/sqldb ./sqlstore
+SEARCHES = TestPowerLoss TestKill TestFlippedBit TestPurgeBesideTheWriter TestRandomHistories TestSearch
 
 .PHONY: test-integration
-test-integration: ## Run the linter, and one real run of all else that a user relies on. Needs root and git.
-	$(MAKE) -j2 integration-sources integration-processes
+test-integration: test-programs ## Run the linter, and one real run of all else that a user relies on. Needs root and git.
+	@cd test/e2e && $(TEST_GO) list -export -deps -test . ./undo ./cmd/demo > /dev/null # or two parts would both compile this
+	$(MAKE) -k -j4 integration-kubernetes integration-undo integration-processes integration-sources
 
-# One half keeps the processors busy, and the other one mostly waits: for servers, disks and elections.
-.PHONY: integration-sources integration-processes
-integration-sources:
-	$(TEST) -short ./test/lint ./test/backups
-	$(TEST) $(SEARCH_PACKAGES) $(call only,$(SEARCHES))
-	$(TEST) $(LONG) ./test/guards $(call only,$(INTEGRATION_GUARDS))
+# Three of the four parts often wait: for servers, disks and elections. The last part keeps the processors busy meanwhile.
+INSTALLED = cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short $(LONG)
+
+.PHONY: integration-kubernetes integration-undo integration-processes integration-sources
+integration-kubernetes:
+	$(INSTALLED) . $(call only,$(INTEGRATION_E2E))
+integration-undo:
+	$(INSTALLED) ./undo -seeds 8 -noisy 8 -owners 8
+	$(INSTALLED) ./cmd/demo
+	$(TEST) -short $(LONG) ./test/docs -run "$$(echo $(INTEGRATION_DOCS:%=TestDocs/%) | tr ' ' '|')"
 integration-processes:
-	$(TEST) -short -p 1 -parallel 4 $(INTEGRATION_PACKAGES) $(call only,$(INTEGRATION_TESTS))
-	$(TEST) -short ./test/cluster $(call only,$(INTEGRATION_FAULTS)) -cluster-rounds 1 -power-cuts 1 -sick-rounds 1
-	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short $(LONG) . $(call only,$(INTEGRATION_E2E))
-	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short $(LONG) ./undo -seeds 8 -owners 8
-	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short $(LONG) ./cmd/demo
+	$(TEST) -short $(LONG) -p 1 -parallel 4 $(INTEGRATION_PACKAGES) $(call only,$(INTEGRATION_TESTS))
+	$(TEST) -short $(LONG) ./test/cluster $(call only,$(INTEGRATION_FAULTS)) -cluster-rounds 1 -power-cuts 1 -sick-rounds 1
+integration-sources:
+	$(TEST) -short $(LONG) ./test/lint
+	$(TEST) -short $(LONG) ./test/backups -seeds 12
+	$(TEST) $(LONG) -exec "$(LESS_GC)" -p 1 $(SEARCH_PACKAGES) $(call only,$(SEARCHES))
+	$(TEST) $(LONG) ./test/guards $(call only,$(INTEGRATION_GUARDS))
+
+# The packages whose code or tests start goroutines. The others run under the race detector only in make test-unit.
+CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' '^\s*go |\.Go\b|\.AfterFunc\b' $(UNITS:%=./%))))
 
 .PHONY: test-race
-test-race: ## Run the packages' quick tests under the race detector.
-	$(TEST) $(RACE) -short -timeout 20m -skip '^($(NO_RACE))$$' $(UNITS:%=./%/...)
-	$(TEST) $(RACE) -skip '^($(NO_RACE))$$' $(SEARCH_PACKAGES) $(call only,$(SEARCHES))
+test-race: test-programs ## Run the quick tests of the concurrent packages under the race detector.
+	$(TEST) $(RACE) -short $(LONG) -exec "$(LESS_GC)" -p $(AT_ONCE) -skip '^($(NO_RACE))$$' ./etcdapi ./sqlstore/sqldb ./raftlog ./sqlstore $(CONCURRENT)
 
 .PHONY: test-race-cluster
 test-race-cluster: ## Run the tests of faults in real processes, with the race detector in the servers.
@@ -239,9 +272,9 @@ test-in-turn:
 	$(MAKE) -j1 test-guards test-unit test-processes test-bench test-e2e
 
 .PHONY: check
-check: ## Vet everything, and run the rules of the source and the packages' quick tests: what to do before a commit.
+check: test-programs ## Vet everything, and run the rules of the source and the packages' quick tests: what to do before a commit.
 	$(TEST_GO) vet ./...
-	$(QUICK) ./test/lint $(UNITS:%=./%/...)
+	$(QUICK) $(LONG) ./test/lint $(UNITS:%=./%/...)
 
 .PHONY: test-guards
 test-guards: ## Open the data of all releases, upgrade from the previous one, and lint the new files.

@@ -17,7 +17,8 @@
 // harness.PreviousRelease to its commit, add the commit to releases_test.go, and run "make record" (record_test.go).
 // The earlier recordings can't be made again, so never change them.
 //
-// With -short, the tests only read the recordings, and need no git. The others need the repository's history.
+// "make test" opens one store and one backup of each format (formats_test.go), and "make test-integration" opens all
+// recordings. Neither needs git for that. The tests that build the previous release need the repository's history.
 //
 // KEELSON_GOLANGCI_LINT may name a golangci-lint of the pinned version. Without it, the go command builds one.
 package guards

@@ -31,8 +31,7 @@ func TestRecordedData(t *testing.T) {
 // checkRecording compares all files of recordRelease with the answers that the release gave. It changes the files.
 func checkRecording(t *testing.T, r release, dir string) {
 	in := func(name string) string { return filepath.Join(dir, name) }
-	var want answers
-	check(t, json.Unmarshal(must(os.ReadFile(in(answersFile)))(t), &want))
+	want := readAnswers(t, dir)
 	store := filepath.Join(in(stoppedDir), "member", "snap", "keelson.db")
 
 	if r.atLeast(historyFilesSince) {
@@ -71,6 +70,12 @@ func checkRecording(t *testing.T, r release, dir string) {
 	if r.atLeast(walArchiveSince) {
 		checkLocation(t, dir, &want)
 	}
+}
+
+func readAnswers(t *testing.T, dir string) (recorded answers) {
+	t.Helper()
+	check(t, json.Unmarshal(must(os.ReadFile(filepath.Join(dir, answersFile)))(t), &recorded))
+	return recorded
 }
 
 // checkDirectory starts a member on a recorded data directory, and then writes to it and restarts it.

@@ -19,6 +19,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"keelson.io/keelson/test/internal/tools"
 )
 
 // Binary names a program that Build can make.
@@ -102,6 +104,9 @@ func Build(t testing.TB, b Binary) string {
 	if !slices.Contains(quick, b) {
 		Long(t)
 	}
+	if path := tools.Prebuilt(string(b)); path != "" {
+		return path
+	}
 	r := buildOnce(b)
 	if r.err != nil {
 		t.Fatalf("harness: build %s: %v", b, r.err)
@@ -117,7 +122,8 @@ func Build(t testing.TB, b Binary) string {
 func Main(m *testing.M, programs ...Binary) {
 	flag.Parse()
 	for _, b := range programs {
-		if !testing.Short() || slices.Contains(quick, b) {
+		isNeeded := !testing.Short() || slices.Contains(quick, b)
+		if isNeeded && tools.Prebuilt(string(b)) == "" {
 			buildOnce(b)
 		}
 	}

@@ -17,7 +17,8 @@
 // Guarantees:
 //
 //   - A binary is built once for each test process, in a cache that all test processes of one checkout share under a
-//     file lock. The binaries that a package gives to Main are built before its first test.
+//     file lock. The binaries that a package gives to Main are built before its first test. For the quick and the
+//     integration tier, make builds the usual binaries once for all packages.
 //   - A server's ports are reserved against all other test processes, and are outside of the kernel's ephemeral range.
 //     A killed server therefore finds its ports free when it restarts.
 //   - keelson runs without a temporary directory, as in its container.
@@ -26,5 +27,6 @@
 //     log is printed.
 //
 // Environment: KEELSON_RACE=1 builds keelson with the race detector. KEELSON_TEST_CACHE is the cache directory
-// (default: below the system's temporary directory).
+// (default: below the system's temporary directory). KEELSON_TEST_PROGRAMS is the directory with the binaries
+// that make has built.
 package harness

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -355,15 +356,12 @@ func (s *Server) environ() []string {
 	return append(env, s.opts.Env...)
 }
 
-// CleanEnviron returns the test's environment without the variables that set flags of etcd, etcdctl and keelson.
+// CleanEnviron returns the test's environment without the variables that set flags of etcd, etcdctl and keelson. It
+// also leaves out GOGC, which make sets only for the test's own process.
 func CleanEnviron() []string {
-	var env []string
-	for _, pair := range os.Environ() {
-		if !strings.HasPrefix(pair, "ETCD_") && !strings.HasPrefix(pair, "ETCDCTL_") {
-			env = append(env, pair)
-		}
-	}
-	return env
+	return slices.DeleteFunc(os.Environ(), func(pair string) bool {
+		return strings.HasPrefix(pair, "ETCD_") || strings.HasPrefix(pair, "ETCDCTL_") || strings.HasPrefix(pair, "GOGC=")
+	})
 }
 
 func (s *Server) cleanup() {

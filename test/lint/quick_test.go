@@ -51,4 +51,10 @@ func TestQuickTestsExist(t *testing.T) {
 			}
 		}
 	}
+	walks := read(filepath.Join(root, "test", "docs", "docs_test.go"))
+	for _, page := range variable("INTEGRATION_DOCS") {
+		if !strings.Contains(walks, `"`+page+`":`) {
+			t.Errorf("INTEGRATION_DOCS in the Makefile names %s, which has no walk in test/docs", page)
+		}
+	}
 }

@@ -232,15 +232,34 @@ func (b *Builder) Etcd(ctx context.Context, dir string) (string, error) {
 	if ready := os.Getenv(EnvEtcdBinary); ready != "" {
 		return ready, nil
 	}
+	if path := tools.Prebuilt("etcd"); path != "" {
+		return path, nil
+	}
 	return filepath.Join(dir, "etcd"), b.build(ctx, buildSpec{
 		moduleDir: b.repoDir, outDir: dir, packages: []string{"go.etcd.io/etcd/server/v3"}, outName: "etcd",
 	})
 }
 
-// made builds a program of the repository into dir, as its users do.
+// made builds a program of the repository into dir, as its users do, unless make has built the program for all tests.
 func (b *Builder) made(ctx context.Context, dir, name string) (string, error) {
+	path := filepath.Join(dir, name)
+	if prebuilt := tools.Prebuilt(name); prebuilt != "" {
+		return path, link(prebuilt, path)
+	}
 	_, err := output(ctx, b.repoDir, "make", "build", "BIN="+dir, "PROGRAMS=./cmd/"+name)
-	return filepath.Join(dir, name), err
+	return path, err
+}
+
+// link creates a symbolic link to a program, unless an earlier call has done so.
+func link(program, path string) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	err := os.Symlink(program, path)
+	if errors.Is(err, os.ErrExist) {
+		return nil
+	}
+	return err
 }
 
 type buildSpec struct {
