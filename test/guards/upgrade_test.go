@@ -26,6 +26,23 @@ func TestRollingDowngrade(t *testing.T) {
 	replaceMembers(t, harness.Keelson, harness.PreviousKeelson)
 }
 
+// TestDowngradeKeepsHistory wants the previous release to read the versions that this one has moved to the history.
+func TestDowngradeKeepsHistory(t *testing.T) {
+	harness.Long(t)
+	t.Parallel()
+	harness.Build(t, harness.PreviousKeelsonServer)
+	s := harness.Start(t, harness.Keelson, harness.Options{})
+	c := s.Client(t)
+	history := map[int64]string{putConfigMap(t, c, "old", "first"): "first"}
+	putConfigMap(t, c, "old", "second")
+	compact(t, c)
+	s.Stop()
+
+	s.Become(harness.PreviousKeelson).Restart()
+	compact(t, c)
+	checkHistory(t, history, "--endpoints", s.Endpoint())
+}
+
 // replaceMembers changes the release of three members while a client writes. Each member misses so many writes that it
 // needs a snapshot from the leader, which is of the other release at first.
 func replaceMembers(t *testing.T, from, to harness.Kind) {
