@@ -4,8 +4,8 @@
 // Package ship does the WAL archiving: while this member leads, it stores the committed entries in the backup location,
 // beside the scheduled snapshots. Package walarchive has the format of the WAL archive.
 //
-// At each interval it reads the newest entries back from the segments of the WAL. So no write waits for it, nothing
-// waits in memory, and followers pay nothing.
+// At each interval, the package reads the newest entries back from the segments of the WAL. So no write waits for the
+// archive, nothing waits in memory, and followers pay nothing.
 //
 // All state that outlasts a leader is in the backup location. A new leader finds its timeline (begin.go), compares the
 // last archived file with its own WAL, and goes on from there (compare.go). That takes a few short listings, however

@@ -3,7 +3,7 @@
 
 // Package versions reads the versions of Kubernetes' objects, from a member that runs or from a database file.
 //
-// keelsonctl's commands about objects read through it.
+// keelsonctl's commands about objects read through this package.
 //
 // A Source answers one question: which versions did some objects have in a period? A state is the answer for a single
 // moment, and a history the answer for a longer period. Member asks the service keelson.objects.v1, and an etcd for its

@@ -4,7 +4,7 @@
 // Package object reads the metadata of a Kubernetes object from its value in the store, without knowing its type. It
 // also reduces a value to that metadata (reduce.go), and masks the content of a Secret (mask.go).
 //
-// Scheduled snapshots, keelsonctl and the member's answers to keelsonctl use it.
+// Scheduled snapshots, keelsonctl and the member's answers to keelsonctl use this package.
 //
 // kube-apiserver stores objects in three encodings. Built-in types have a protobuf envelope, "k8s\0" and a
 // runtime.Unknown, whose field raw has the object. All types have ObjectMeta as field 1. Custom resources are JSON or,

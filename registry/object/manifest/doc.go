@@ -3,7 +3,7 @@
 
 // Package manifest makes manifests, as kubectl prints them, from the values that kube-apiserver has stored.
 //
-// keelsonctl reads objects with it.
+// keelsonctl reads objects with this package.
 //
 // Decode returns the content of a value. Changes and Author compare two versions of an object, Renew makes an object
 // fit to be created again, and Mask hides the content of a Secret. Find knows the names by which kubectl's users call
