@@ -126,7 +126,8 @@ QUICK_TESTS = TestStoredFormats TestTakeOver TestRestoreAt
 QUICK_FAULTS = TestKill
 
 # Many tests wait for elections and disks, so more packages run at once than there are processors.
-AT_ONCE = $$(($$(getconf _NPROCESSORS_ONLN) + 3))
+PROCESSORS = $$(getconf _NPROCESSORS_ONLN)
+AT_ONCE = $$(($(PROCESSORS) + 3))
 
 # gotestsum makes one report of several go commands, and ends it with the tests that were skipped and those that have failed.
 REPORT = $(TEST_GO) tool -modfile=test/harness/gotestsum/go.mod -n gotestsum
@@ -236,7 +237,8 @@ CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' '^\s*go |\.Go\b|\.A
 
 .PHONY: test-race
 test-race: test-programs ## Run the quick tests of the concurrent packages under the race detector.
-	$(TEST) $(RACE) -short $(LONG) -exec "$(LESS_GC)" -p $(AT_ONCE) -skip '^($(NO_RACE))$$' ./etcdapi ./sqlstore/sqldb ./raftlog ./sqlstore $(CONCURRENT)
+	$(TEST) $(RACE) -short $(LONG) -exec "$(LESS_GC)" -p $$(($(PROCESSORS) + 1)) -skip '^($(NO_RACE))$$' \
+		./etcdapi ./sqlstore/sqldb ./raftlog ./sqlstore $(CONCURRENT)
 
 .PHONY: test-race-cluster
 test-race-cluster: ## Run the tests of faults in real processes, with the race detector in the servers.

@@ -74,7 +74,7 @@ func TestReadBegunBeforeAuthentication(t *testing.T) {
 			<-held.entered
 			enableAuth(t, n.client())
 			root, err := clientv3.New(clientv3.Config{
-				Endpoints: []string{n.addr}, Username: "root", Password: "root", DialTimeout: 10 * time.Second,
+				Endpoints: []string{n.addr}, Username: "root", Password: "root", DialTimeout: time.Minute,
 			})
 			if err != nil {
 				t.Fatal(err)

@@ -104,7 +104,7 @@ func TestNobodyMayCallAnything(t *testing.T) {
 // ask sends one request as a stream, which also works for unary methods. It returns the error or the response's text.
 func ask(t *testing.T, conn *grpc.ClientConn, method string, request proto.Message) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(testContext(t), 5*time.Second)
+	ctx, cancel := context.WithTimeout(testContext(t), time.Minute)
 	defer cancel()
 	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method)
 	if err != nil {

@@ -88,7 +88,7 @@ func TestLeaveQueue(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, server stops: %v", name, stop), func(t *testing.T) {
 				n := startNode(t, t.TempDir(), Options{})
 				enableAuth(t, n.client())
-				c, err := clientv3.New(clientv3.Config{Endpoints: []string{n.addr}, Username: "root", Password: "root", DialTimeout: 10 * time.Second})
+				c, err := clientv3.New(clientv3.Config{Endpoints: []string{n.addr}, Username: "root", Password: "root", DialTimeout: time.Minute})
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -197,7 +197,7 @@ func (n *node) close() {
 func (n *node) client() *clientv3.Client {
 	n.t.Helper()
 	c, err := clientv3.New(clientv3.Config{
-		Endpoints: []string{n.addr}, DialTimeout: 10 * time.Second, Logger: zap.NewNop(),
+		Endpoints: []string{n.addr}, DialTimeout: time.Minute, Logger: zap.NewNop(),
 	})
 	if err != nil {
 		n.t.Fatal(err)

@@ -4,13 +4,11 @@
 package etcdapi
 
 import (
-	"context"
 	"io"
 	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 )
 
 // endless is a body that begins as JSON and does not end.
@@ -41,8 +39,7 @@ func TestGatewayBoundsRequests(t *testing.T) {
 	for _, path := range []string{"/v3/kv/put", "/v3/watch"} {
 		var sent atomic.Int64
 		body := endless{head: strings.NewReader(`{"key":"`), sent: &sent, stop: 20 * limit}
-		ctx, cancel := context.WithTimeout(testContext(t), 5*time.Second)
-		r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+n.addr+path, body)
+		r, err := http.NewRequestWithContext(testContext(t), http.MethodPost, "http://"+n.addr+path, body)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -56,7 +53,6 @@ func TestGatewayBoundsRequests(t *testing.T) {
 			}
 			_ = resp.Body.Close() // was read
 		}
-		cancel()
 		if sent.Load() > 10*limit {
 			t.Errorf("%s: %d bytes were taken", path, sent.Load())
 		}

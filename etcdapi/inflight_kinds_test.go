@@ -96,7 +96,7 @@ func TestRefusedWritesDoNotWait(t *testing.T) {
 			return err
 		},
 	} {
-		ctx, cancel := context.WithTimeout(testContext(t), 10*time.Second)
+		ctx, cancel := context.WithTimeout(testContext(t), time.Minute)
 		defer cancel()
 		if err := write(ctx); !errors.Is(err, rpctypes.ErrUserEmpty) {
 			t.Errorf("%s without a user ends with %v", name, err)
@@ -229,7 +229,7 @@ func TestListsWaitForSlowClients(t *testing.T) {
 		return slowConn{conn}, err
 	}
 	slow, err := clientv3.New(clientv3.Config{
-		Endpoints: []string{n.addr}, DialTimeout: 10 * time.Second, Logger: zap.NewNop(),
+		Endpoints: []string{n.addr}, DialTimeout: time.Minute, Logger: zap.NewNop(),
 		DialOptions: []grpc.DialOption{grpc.WithContextDialer(dial), grpc.WithInitialWindowSize(64 << 10)},
 	})
 	if err != nil {

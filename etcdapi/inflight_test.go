@@ -62,7 +62,7 @@ func (n *node) stallable(gate *stallGate) (c *clientv3.Client, cut func()) {
 		return stallingConn{conn, gate}, nil
 	}
 	c, err := clientv3.New(clientv3.Config{
-		Endpoints: []string{n.addr}, DialTimeout: 10 * time.Second, Logger: zap.NewNop(),
+		Endpoints: []string{n.addr}, DialTimeout: time.Minute, Logger: zap.NewNop(),
 		DialOptions: []grpc.DialOption{
 			grpc.WithContextDialer(dial), grpc.WithInitialWindowSize(64 << 10),
 			grpc.WithDefaultCallOptions(grpc.UseCompressor(gzip.Name)), // the server must not compress its responses

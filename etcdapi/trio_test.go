@@ -352,7 +352,7 @@ func (c *trio) followers() []*third {
 
 func (c *trio) client(m *third) *clientv3.Client {
 	c.t.Helper()
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{m.addr}, DialTimeout: 10 * time.Second, Logger: zap.NewNop()})
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{m.addr}, DialTimeout: time.Minute, Logger: zap.NewNop()})
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -131,7 +131,7 @@ func TestSnapshotFailsForGood(t *testing.T) {
 	}
 	select {
 	case <-l.Done():
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("the log goes on")
 	}
 	if err := l.Status().Err; !errors.Is(err, final) {

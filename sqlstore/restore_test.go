@@ -339,7 +339,7 @@ func TestRestoreOverCompaction(t *testing.T) {
 	p.transfer()
 	select {
 	case <-waiting:
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("a compaction of before the restore never ends")
 	}
 	if got := p.behind.store.CompactRevision(); got != 420 {

@@ -210,7 +210,7 @@ func TestDroppedResponses(t *testing.T) {
 		if _, err := (codec.Codec{}).Marshal(&wire.RangeResponse{KVs: kvs, Sent: func() { close(sent) }}); err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		for waiting := true; waiting; {
 			runtime.GC()

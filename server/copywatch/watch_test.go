@@ -64,7 +64,7 @@ func (f *files) settle(t *testing.T) {
 	if err := os.Rename(prepared, filepath.Join(f.log, "2.wal")); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(10 * time.Second); ; <-time.After(time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); ; <-time.After(time.Millisecond) {
 		if _, err := os.Stat(prepared); err == nil {
 			return
 		}

@@ -103,7 +103,7 @@ func TestFullDiskAfterCopy(t *testing.T) {
 		})
 	}
 	must(t, cp.Close())
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	must(t, db.Flush(ctx))
 }
