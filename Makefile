@@ -151,10 +151,10 @@ test-programs:
 
 .PHONY: test
 test: ## Run the quick tests. They need nothing but Go and make.
-	@echo "make test: compiling. The first time, this takes 4 to 14 minutes on two cores: it includes SQLite, etcd and Kubernetes' libraries."
+	@echo "make test: compiling. The first time, this takes 4 to 15 minutes on two cores: it includes SQLite, etcd and Kubernetes' libraries."
 	@$(TEST_GO) list -export -deps -test $(QUICK_PACKAGES) $(QUICK_OTHERS) ./test/cluster tool > /dev/null
 	@$(MAKE) -s --no-print-directory test-programs
-	@echo "make test: testing. This takes 3 to 9 minutes on two cores."
+	@echo "make test: testing. This takes 3 to 15 minutes on two cores."
 	@"$$($(REPORT))" --format=standard-quiet --raw-command -- $(MAKE) -s --no-print-directory -k -j2 quick-packages quick-processes
 	@echo "Not run, because they need root, further programs or much time:"
 	@echo "  make test-integration   the linters, the data of all releases, a real control plane, S3, partitions, power cuts,"
