@@ -167,7 +167,7 @@ func (c *command) tellAnswers(w *work, o *obstacles) {
 	case len(types) > 0:
 		tell("To restore the custom resources without their status, run:", false, undo.TargetsFlag("without-status", types), revoked)
 		// kubectl can't write a status from a manifest.
-		tell("To restore their old status too, first stop their operators, and then run:", w.scope.Manifests,
+		tell("To restore their old status too, first stop their operators, and then run:", w.Scope.Manifests,
 			undo.TargetsFlag("restore-status", types), revoked)
 		if len(access) > 0 {
 			say(c.Err, "Both commands leave the access revoked. To give it back, change the last --exclude to --include.")
@@ -197,7 +197,7 @@ func (c *command) typedAgain(w *work, o *obstacles, previews bool) string {
 		return w.BeforeHelm
 	}
 	since := "since"
-	if w.scope.Reverts && w.scope.Manager == "" {
+	if w.Scope.Reverts && w.Scope.Manager == "" {
 		since = "to"
 	}
 	var mode []string
@@ -208,11 +208,11 @@ func (c *command) typedAgain(w *work, o *obstacles, previews bool) string {
 		mode = append(mode, "--apply")
 	}
 	kept := []string{"partial", "reveal", "output"}
-	if previews && w.scope.Manifests { // a dry run has other formats than manifests
+	if previews && w.Scope.Manifests { // a dry run has other formats than manifests
 		kept = kept[:1]
 	}
 	mode = append(mode, cli.Repeat(c.flags, func(name string) bool { return slices.Contains(kept, name) })...)
-	return w.scope.Commands.Again(w.scope, slices.Concat(absolute(since, w.since), absolute("until", w.until)), mode)
+	return w.Scope.Commands.Again(w.Scope, slices.Concat(absolute(since, w.Since), absolute("until", w.Until)), mode)
 }
 
 func historiesOf(steps []*undo.Step) (all []*undo.KeyHistory) {
@@ -244,4 +244,20 @@ func typesOf(targets []undo.Target) string {
 	}
 	slices.Sort(names)
 	return undo.Few(slices.Compact(names))
+}
+
+// tellAdministrator prints the command for somebody with more rights. It only previews, because their plan may be
+// wider.
+func (c *command) tellAdministrator(w *work) {
+	if !w.Scope.IsConfined { // an administrator, to whom only Secrets are closed
+		say(c.Err, "Secrets are closed to you: %s. You can also run this command as root on a node that runs keelson, "+
+			"with --encryption-config if Secrets are encrypted:", c.From.Access.ClosedSecrets)
+		say(c.Err, "    %s", c.portableCommand("keelsonctl", w))
+		return
+	}
+	kept := []string{cli.HistoryServerFlag, cli.HistoryCAFlag}
+	service := cli.Repeat(c.flags, func(name string) bool { return slices.Contains(kept, name) })
+	command := slices.Concat([]string{c.portableCommand(c.Program(), w)}, service)
+	say(c.Err, "Ask an administrator to preview this command, and then to run it with --apply in place of --dry-run:")
+	say(c.Err, "    %s", strings.Join(command, " "))
 }

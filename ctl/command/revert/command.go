@@ -13,7 +13,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"keelson.io/keelson/ctl/apply"
 	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/gather"
 	"keelson.io/keelson/ctl/history"
 	"keelson.io/keelson/ctl/source"
 	"keelson.io/keelson/ctl/versions"
@@ -28,7 +30,7 @@ type command struct {
 	reverts bool
 
 	// contents outlive a wait for a deletion, during which a compaction may take Secrets.
-	contents *contents
+	contents *gather.Contents
 	waited   bool
 	applied  bool // the plan was written
 	told     map[string]bool
@@ -50,7 +52,7 @@ func (c *command) addFlags(cmd *cobra.Command, prepare func(args []string) error
 		c.SourceOptions.Undo = &source.Undo{
 			NeedsPresent: c.reverts, OtherCluster: c.otherCluster, Partial: c.partial, HasFallback: c.flags.Changed("fallback"),
 		}
-		c.contents = newContents(c.Reader)
+		c.contents = gather.NewContents(c.Reader)
 		c.told = map[string]bool{}
 		defer func() { err = errors.Join(err, c.contents.Close()) }()
 		// A source has one newest revision. So it is opened again to see the end of a deletion.
@@ -64,54 +66,55 @@ func (c *command) addFlags(cmd *cobra.Command, prepare func(args []string) error
 	}
 }
 
-// point is a flag with a point in time. Its text may be empty.
-type point struct{ flag, text string }
-
 // work is a plan, with the objects that it was made from.
 type work struct {
 	*undo.Plan
-	*planInput
+	*gather.Input
 	// cluster is nil without --apply and --dry-run.
-	cluster *applier
+	cluster *apply.Applier
 	// isUnreachable says that the plan is only made for its advice.
 	isUnreachable bool
 	// args and point are as the user has typed them.
 	args  []string
-	point point
+	point gather.Point
 	// incomplete says that the history and the backups may lack objects.
 	incomplete error
 }
 
 // makePlan reads the objects, and plans. scope has what only the one command knows.
-func (c *command) makePlan(ctx context.Context, args []string, since point, scope undo.Scope) (w *work, err error) {
+func (c *command) makePlan(ctx context.Context, args []string, since gather.Point, scope undo.Scope) (w *work, err error) {
 	// First, because etcd does not wait for a corrected flag.
 	if err := c.From.CopyEtcd(ctx, c.Prefix); err != nil {
 		return nil, err
 	}
-	w = &work{planInput: newPlanInput(c.Reader, c.contents), args: args, point: since}
-	w.objects.Backups.Otherwise = c.From.EtcdAdvice()
-	w.objects.SecretsAreClosed = c.From.Access.ClosedSecrets != ""
+	w = &work{Input: gather.New(c.Reader, c.contents), args: args, point: since}
+	w.Objects.Backups.Otherwise = c.From.EtcdAdvice()
+	w.Objects.SecretsAreClosed = c.From.Access.ClosedSecrets != ""
 	scope.IsConfined = c.From.Access.IsConfined
 	if scope.IsConfined {
-		w.objects.Backups.Otherwise = "ask an administrator, who may have backups"
+		w.Objects.Backups.Otherwise = "ask an administrator, who may have backups"
 	}
 	if scope.IsConfined && c.Namespace == "" {
 		return nil, errNeedsNamespace
 	}
-	if w.since, err = versions.ParseMoment(since.flag, since.text, versions.Moment{}); err != nil {
+	if w.Since, err = versions.ParseMoment(since.Flag, since.Text, versions.Moment{}); err != nil {
 		return nil, err
 	}
-	if w.until, err = versions.ParseMoment("until", c.until, versions.Moment{}); err != nil {
+	if w.Until, err = versions.ParseMoment("until", c.until, versions.Moment{}); err != nil {
 		return nil, err
 	}
-	scope.HasPoint = since.text != ""
-	w.scope = scope
+	scope.HasPoint = since.Text != ""
+	w.Scope = scope
 	if c.applies() {
-		w.cluster, err = c.connect(ctx, w.planInput)
+		w.cluster, err = c.connect(ctx, w.Input)
 	}
-	w.scope.Commands = c.commands() // which has the kubeconfig by now
+	w.Scope.Commands = c.commands() // which has the kubeconfig by now
+	request := gather.Request{Args: args, Point: since, Filters: c.Filters, Fallback: &c.fallback, Partial: c.partial, Backups: c.Backups}
 	if err == nil {
-		err = c.read(ctx, w, &c.options, args, since)
+		if w.cluster != nil {
+			request.Cluster = w.cluster.Client
+		}
+		err = c.read(ctx, w, request)
 		c.adviseNode(w, err)
 		return w, err
 	}
@@ -119,56 +122,20 @@ func (c *command) makePlan(ctx context.Context, args []string, since point, scop
 	// The Secrets do not wait until the user has found the right kubeconfig. The backups are not needed to say so.
 	w.cluster = nil
 	w.isUnreachable = true
-	if c.From.Runs() && c.read(ctx, w, &options{}, args, since) == nil {
+	request.Fallback = new("")
+	if c.From.Runs() && c.read(ctx, w, request) == nil {
 		c.tellWhatToSave(w)
 	}
 	return nil, err
 }
 
-// read reads what the plan needs, and makes it. backupFlags say where the backups are.
-func (c *command) read(ctx context.Context, w *work, backupFlags *options, args []string, since point) error {
+// read reads what the plan needs, and makes it.
+func (c *command) read(ctx context.Context, w *work, request gather.Request) (err error) {
 	defer c.NewStatus("planning", "").Show()()
-	backups, err := openFallback(ctx, w.planInput, backupFlags)
-	if err != nil {
+	if w.incomplete, err = w.Gather(ctx, request); err != nil {
 		return err
 	}
-	if w.scope.Reverts { // before any name is read, because only the backups may know the type
-		backups.extendSource(w.since, w.scope.Manager != "")
-	}
-	if w.references, err = c.References(ctx, args); err != nil {
-		return err
-	}
-	if err := c.narrow(ctx, c.Reader, w.references, &w.scope); err != nil {
-		return err
-	}
-	if w.scope.Reverts {
-		if err := w.readChanges(ctx, args, since); err != nil {
-			return err
-		}
-	}
-	if err := w.readPast(ctx, backups); err != nil {
-		return err
-	}
-	if w.incomplete, err = w.checkGaps(); err != nil {
-		return err
-	}
-	if err := w.checkCrowded(since); err != nil {
-		return err
-	}
-	if w.incomplete != nil && w.objects.Backups.Err != nil && !c.partial {
-		return fmt.Errorf("some objects would not be restored, because the history does not go back far enough. "+
-			"Pass --partial to continue without them, or %s", w.objects.Backups.Advice())
-	}
-	if err := w.readPresent(ctx, w.cluster); err != nil {
-		return err
-	}
-	if err := w.checkExcluded(ctx); err != nil {
-		return err
-	}
-	if err := c.From.Stay(); err != nil {
-		return err
-	}
-	w.Plan = undo.Make(&w.objects, w.scope)
+	w.Plan = undo.Make(&w.Objects, w.Scope)
 	c.rescueContent(ctx, w)
 	return nil
 }
@@ -182,11 +149,11 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 	// A plan that only creates goes on whatever fails, so it needs no dry run first.
 	mayStop := !c.partial && len(w.Pending()) == 0
 	mustCheck := w.Changes() && mayStop
-	var dryRuns []*dryRunStep
+	var dryRuns []*apply.DryRunStep
 	if mustCheck || c.kube.DryRun() {
-		dryRuns = w.cluster.check(ctx, w.Plan)
-	} else if w.scope.IsConfined && mayStop {
-		w.cluster.checkRights(ctx, w.Plan)
+		dryRuns = w.cluster.Check(ctx, w.Plan)
+	} else if w.Scope.IsConfined && mayStop {
+		w.cluster.CheckRights(ctx, w.Plan)
 	}
 	stops := c.stops(w)
 	obstacles := c.obstaclesOf(w)
@@ -194,15 +161,12 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 	switch {
 	case ctx.Err() != nil:
 	case c.kube.DryRun():
-		for _, d := range dryRuns {
-			d.step.Outcome = d.Outcome
-		}
+		apply.Adopt(dryRuns)
 		say(c.Err, "This is a dry run, so nothing was changed.")
 	case stops:
-		halt(w.Open())
+		apply.Halt(w.Open())
 	default:
-		s := &stages{applier: w.cluster, plan: w.Plan, dryRuns: dryRuns, partial: c.partial}
-		s.run(ctx, title)
+		w.cluster.Write(ctx, title, w.Plan, dryRuns, c.partial)
 		c.applied = true
 		c.tellWhatToSave(w)
 	}
@@ -210,7 +174,7 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 	if stops && ctx.Err() == nil {
 		return c.stopError(w, obstacles)
 	}
-	if slices.ContainsFunc(w.Steps, isHalted) && err != nil && mustCheck {
+	if slices.ContainsFunc(w.Steps, apply.IsHalted) && err != nil && mustCheck {
 		return fmt.Errorf("%w. Some steps were skipped after the failure. With --partial, these steps run anyway, "+
 			"even if they depend on a failed step", err)
 	}
@@ -224,7 +188,7 @@ func (c *command) tellLeftOut(ctx context.Context, w *work, planned []*undo.Step
 	if hasPrintedAnswer && c.stops(w) { // a further command would only distract from that one
 		return
 	}
-	for _, line := range []string{w.warningOfElsewhere(ctx, w.Steps), w.hintOnOthers(ctx, w.Steps, planned)} {
+	for _, line := range []string{w.WarningOfElsewhere(ctx, w.Steps), w.HintOnOthers(ctx, w.Steps, planned)} {
 		if line != "" && ctx.Err() == nil {
 			say(c.Err, "%s", line)
 		}
@@ -235,3 +199,6 @@ func (c *command) tellLeftOut(ctx context.Context, w *work, planned []*undo.Step
 func say(out io.Writer, format string, args ...any) {
 	_, _ = fmt.Fprintln(out, cli.Printable(fmt.Sprintf(format, args...)))
 }
+
+var errNeedsNamespace = errors.New("through the history service, only a user who may read the whole cluster can undo in all " +
+	"namespaces. Pass your namespace with -n")

@@ -31,8 +31,8 @@ var nodeFlags = []string{
 // planning has ended, or nil.
 func (c *command) adviseNode(w *work, err error) {
 	lacksKey := errors.Is(err, object.ErrEncrypted) || w.hasUndecrypted()
-	cannotReadBackups := w.objects.Backups.Err != nil || errors.Is(err, archive.ErrNoKey)
-	lacksBackups := cannotReadBackups || (w.wantedBackups && !w.objects.Backups.None)
+	cannotReadBackups := w.Objects.Backups.Err != nil || errors.Is(err, archive.ErrNoKey)
+	lacksBackups := cannotReadBackups || (w.WantedBackups && !w.Objects.Backups.None)
 	readsFiles := c.From.Kind != source.Member // which the node does not have
 	if !c.IsRelayed() || readsFiles || (!lacksKey && !lacksBackups) {
 		return
@@ -62,7 +62,7 @@ func (c *command) adviseNode(w *work, err error) {
 
 // hasUndecrypted says whether the plan can't take a step, or look for dependents, because it lacks an encryption key.
 func (w *work) hasUndecrypted() bool {
-	return w.Plan != nil && len(w.Unread) > 0 && w.metEncrypted
+	return w.Plan != nil && len(w.Unread) > 0 && w.MetEncrypted
 }
 
 // portableCommand returns the typed command as a dry run, without what depends on this machine: its files, its time
@@ -75,7 +75,7 @@ func (c *command) portableCommand(program string, w *work) string {
 	for _, arg := range w.args {
 		words = append(words, cmdline.Quote(arg))
 	}
-	words = slices.Concat(words, absolute(w.point.flag, w.since), absolute("until", w.until))
+	words = slices.Concat(words, absolute(w.point.Flag, w.Since), absolute("until", w.Until))
 	if c.Namespace == "" {
 		words = append(words, "-A")
 	} else {

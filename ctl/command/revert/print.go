@@ -15,7 +15,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"keelson.io/keelson/ctl/apply"
 	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/gather"
 	"keelson.io/keelson/ctl/render"
 	"keelson.io/keelson/registry/object/manifest"
 	"keelson.io/keelson/undo"
@@ -23,7 +25,7 @@ import (
 
 // printer prints manifests. It has only the store to ask.
 type printer struct {
-	*storeFinder
+	*gather.Finder
 	format      render.Format
 	crds        map[string]*unstructured.Unstructured // by resource; nil: there is none
 	printedCRDs map[string]bool                       // by resource
@@ -33,9 +35,9 @@ type printer struct {
 	limits map[string]bool
 }
 
-func newPrinter(p *planInput, format render.Format) *printer {
+func newPrinter(p *gather.Input, format render.Format) *printer {
 	return &printer{
-		storeFinder: newStoreFinder(p), format: format,
+		Finder: gather.NewFinder(p), format: format,
 		crds: map[string]*unstructured.Unstructured{}, printedCRDs: map[string]bool{}, limits: map[string]bool{},
 	}
 }
@@ -113,7 +115,7 @@ func (p *printer) one(ctx context.Context, s *undo.Step) error {
 	if crd != nil && manifest.Served(crd) != "" {
 		old.SetAPIVersion(manifest.Served(crd)) // the stored version may not be served any more
 	}
-	o, err := renew(ctx, p, old, undo.HasPlainStatus(crd, old))
+	o, err := apply.Renew(ctx, p, old, undo.HasPlainStatus(crd, old))
 	if err != nil {
 		return err
 	}
@@ -122,14 +124,14 @@ func (p *printer) one(ctx context.Context, s *undo.Step) error {
 		owner := s.Owners[ref.UID]
 		return owner != nil && owner.IsOpen()
 	})
-	lacksOwner, err := renewInnerOwners(ctx, p, s, o)
+	lacksOwner, err := apply.RenewInnerOwners(ctx, p, s, o)
 	if err != nil {
 		return err
 	}
 	if lacksOwner || len(refs) < len(old.GetOwnerReferences()) {
 		p.limits["the manifests omit owner references to other printed objects, whose new UIDs are not known yet"] = true
 	}
-	if refs, err = existingOwners(ctx, p, s.Object.Namespace, refs, &s.Outcome); err != nil {
+	if refs, err = apply.ExistingOwners(ctx, p, s.Object.Namespace, refs, &s.Outcome); err != nil {
 		return err
 	}
 	o.SetOwnerReferences(refs)
@@ -174,10 +176,7 @@ func (p *printer) crdOf(ctx context.Context, s *undo.Step) (*unstructured.Unstru
 	if _, builtin := manifest.Find(s.Resource()); known || builtin {
 		return crd, nil
 	}
-	h, err := p.read(ctx, undo.Reference{Kind: undo.CRDKind.GroupKind(), Name: s.Resource()})
-	if h != nil {
-		crd, _ = p.load(h, h.Last()) // without one that can be read, the object is printed as it was stored
-	}
+	crd, err := p.CRD(ctx, s.Resource()) // without one, the object is printed as it was stored
 	p.crds[s.Resource()] = crd
 	return crd, err
 }

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"keelson.io/keelson/ctl/apply"
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/render"
 	"keelson.io/keelson/undo"
@@ -40,7 +41,7 @@ func report(ctx context.Context, env *cli.Env, steps []*undo.Step, columns ...un
 	failed := 0
 	unmet := 0
 	for k, s := range steps {
-		if s.IsOpen() || s.Result == unfinished {
+		if s.IsOpen() || s.Result == apply.Unfinished {
 			s.Fail("the command was interrupted")
 		}
 		rows[k] = row{s.Name(), s.Object.Namespace, s.Result, s.Reason, s.Fields, s.Differences.Names(), s.Question}
@@ -107,7 +108,7 @@ func namesOf(steps []*undo.Step) cli.Table {
 // error.
 func inReadingOrder(steps []*undo.Step) []*undo.Step {
 	rank := func(s *undo.Step) int {
-		isWritten := s.IsOpen() || s.Result == s.Action.Done() || isHalted(s)
+		isWritten := s.IsOpen() || s.Result == s.Action.Done() || apply.IsHalted(s)
 		switch {
 		case isWritten && s.Action == undo.Prune:
 			return 0

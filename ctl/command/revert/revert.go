@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/gather"
 	"keelson.io/keelson/ctl/history"
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/undo"
@@ -121,9 +122,9 @@ func (r *revert) check() error {
 var revertColumns = []undo.Result{undo.Reverted, undo.Created, undo.Pruned, undo.LeftOut, undo.Failed}
 
 func (r *revert) run(ctx context.Context, args []string) error {
-	since := point{"to", r.to}
+	since := gather.Point{Flag: "to", Text: r.to}
 	if r.by != "" {
-		since = point{"since", r.since}
+		since = gather.Point{Flag: "since", Text: r.since}
 	}
 	w, err := r.makePlan(ctx, args, since, undo.Scope{Reverts: true, Prunes: r.prune, Manager: r.by, Unknown: r.unknown, Force: r.force})
 	if err != nil {
@@ -164,7 +165,7 @@ func (r *revert) noteWriters(w *work) error {
 		}
 		return fmt.Errorf("the field manager %q has changed none of these objects since %s. They were changed by %s", r.by, r.since, others)
 	case time.Since(last) < stillWriting:
-		w.notes = append(w.notes, fmt.Sprintf("warning: %s last wrote %s ago and may still be running. "+
+		w.Remarks = append(w.Remarks, fmt.Sprintf("warning: %s last wrote %s ago and may still be running. "+
 			"Stop it first, or it will overwrite the reverted fields", r.by, cli.Age(last)))
 	}
 	return nil

@@ -4,7 +4,6 @@
 package revert
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,10 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime/schema"
-
-	"keelson.io/keelson/ctl/kube"
+	"keelson.io/keelson/ctl/history"
 	"keelson.io/keelson/undo"
 )
 
@@ -33,12 +29,12 @@ func (c *command) stops(w *work) bool {
 func (c *command) tell(w *work) {
 	c.tellWhatToSave(w)
 	c.tellFinalizers(w.Pending())
-	c.WarnOfShort(w.short)
+	c.WarnOfShort(w.Short)
 	w.tellCrowdedSecrets()
 	for _, note := range w.Notes {
 		say(c.Err, "%s", note)
 	}
-	for _, note := range w.notes {
+	for _, note := range w.Remarks {
 		say(c.Err, "%s", note)
 	}
 }
@@ -69,19 +65,19 @@ func (c *command) tellWhatToSave(w *work) {
 	}
 	if len(volumes) > 0 {
 		things = append(things, "the disk")
-		commands = append(commands, w.scope.Commands.Retain(volumes...))
+		commands = append(commands, w.Scope.Commands.Retain(volumes...))
 	}
 	if secrets := c.endangeredSecrets(w); len(secrets) > 0 && !c.told[rescueDirectory] {
 		c.told[rescueDirectory] = true
 		things = append(things, "the Secrets")
 		// A snapshot has the versions since the last compaction.
-		commands = append(commands, w.scope.Commands.Save(rescueDirectory))
+		commands = append(commands, w.Scope.Commands.Save(rescueDirectory))
 		reasons = append(reasons,
 			"  The next compaction, within five minutes, may remove the old content of "+undo.Few(secrets)+".",
 			"  If a later run can't find that content, pass --fallback "+rescueDirectory+
 				". Delete that directory afterwards, because it contains the whole store.")
 	}
-	if len(reasons) > 0 && w.scope.IsConfined {
+	if len(reasons) > 0 && w.Scope.IsConfined {
 		reasons = append(reasons, "  That command needs an administrator, so ask one now.")
 	}
 	isNew := slices.ContainsFunc(reasons, func(reason string) bool { return !c.told[reason] })
@@ -97,13 +93,13 @@ func (c *command) tellWhatToSave(w *work) {
 // endangeredSecrets returns the Secrets that the command can't write now, and whose wanted content is only on the
 // member.
 func (c *command) endangeredSecrets(w *work) (names []string) {
-	if !w.dropsSecretsEarly {
+	if !w.DropsSecretsEarly {
 		return nil
 	}
 	stops := c.stops(w) || w.isUnreachable
 	for _, s := range w.Steps {
 		isOnlyOnMember := s.Is(undo.Secrets) && s.Base != nil && s.Base.Backup == nil
-		isUnprinted := w.scope.Manifests && s.Result == undo.LeftOut
+		isUnprinted := w.Scope.Manifests && s.Result == undo.LeftOut
 		isToDo := s.IsOpen() || isUnprinted
 		isStopped := isToDo && stops
 		isHeldBack := s.Result == undo.LeftOut && s.Unmet
@@ -152,28 +148,6 @@ func count(n int, one, several string) string {
 	return fmt.Sprintf("%d %s", n, several)
 }
 
-// halt leaves out the steps of a plan that has stopped.
-func halt(steps []*undo.Step) {
-	for _, s := range steps {
-		if !s.IsOpen() {
-			continue
-		}
-		if !s.Trouble && s.Question == "" { // otherwise the reason is why the plan stops
-			s.Reason = ""
-		}
-		s.Result = undo.LeftOut
-		s.Unmet = true
-		s.Afterwards = ""
-		s.Note(haltedReason(s))
-	}
-}
-
-func isHalted(s *undo.Step) bool { return s.Reason == haltedReason(s) }
-
-func haltedReason(s *undo.Step) string {
-	return "not " + string(s.Action.Done()) + ", because the plan has stopped"
-}
-
 // errEnded says that a deletion was under way when the source was read.
 var errEnded = errors.New("a deletion was still in progress when the objects were read. Run the command again")
 
@@ -189,14 +163,14 @@ func (c *command) awaitDeletions(ctx context.Context, w *work) error {
 	deadline := time.Now().Add(c.wait)
 	for _, s := range pending {
 		o := s.Pending.Object
-		if o == nil || neverEnds(ctx, w.cluster, o) {
+		if o == nil || w.cluster.NeverEnds(ctx, o) {
 			continue // it is in the report
 		}
 		if !c.waited {
 			say(c.Err, "%s is still being deleted. Waiting for up to %v.", s.Where(), c.wait)
 		}
 		c.waited = true
-		if err := awaitEnd(ctx, w.cluster, o, deadline); err != nil {
+		if err := w.cluster.AwaitEnd(ctx, o, deadline); err != nil {
 			return err
 		}
 	}
@@ -206,27 +180,10 @@ func (c *command) awaitDeletions(ctx context.Context, w *work) error {
 	return nil
 }
 
-func awaitEnd(ctx context.Context, cluster *applier, o *unstructured.Unstructured, deadline time.Time) error {
-	for time.Now().Before(deadline) {
-		live, err := cluster.Find(ctx, o.GroupVersionKind(), o.GetNamespace(), o.GetName())
-		if err == nil && undo.Text(live, "metadata", "uid") != string(o.GetUID()) {
-			return nil
-		}
-		// A conversion webhook may have gone with the mistake. The store tells then, after the wait.
-		if err != nil && kube.IsTransient(err) {
-			err = nil
-		}
-		if err = cmp.Or(err, pause(ctx, 250*time.Millisecond)); err != nil {
-			return err
-		}
+// tellCrowdedSecrets says why a plan lacks the content of Secrets, and what to do.
+func (w *work) tellCrowdedSecrets() {
+	if w.Objects.SecretsAreCrowded && len(w.Unread) > 0 && !w.MetEncrypted {
+		say(w.Err, "%s. To undo everything else, pass --exclude secrets. To include the Secrets, %s",
+			history.Crowding(w.CrowdedSecrets), w.Objects.Backups.Advice())
 	}
-	return nil
-}
-
-// neverEnds says whether an APIService still holds a namespace. The namespace goes on naming one that was removed.
-func neverEnds(ctx context.Context, cluster *applier, namespace *unstructured.Unstructured) bool {
-	return slices.ContainsFunc(undo.UnavailableAPIServices(namespace), func(name string) bool {
-		service, _ := cluster.Find(ctx, schema.GroupVersionKind{Group: "apiregistration.k8s.io", Version: "v1", Kind: "APIService"}, "", name)
-		return service != nil // after an error, the command just waits
-	})
 }

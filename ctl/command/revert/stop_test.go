@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"keelson.io/keelson/ctl/apply"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/undo"
 )
@@ -19,8 +20,8 @@ func TestAStoppedPlanKeepsItsCause(t *testing.T) {
 	w := &work{Plan: &undo.Plan{Steps: []*undo.Step{secret, settings}}}
 	c := &command{options: options{apply: true}}
 	obstacles := c.obstaclesOf(w)
-	halt(w.Open())
-	if secret.Result != undo.LeftOut || !strings.HasPrefix(secret.Reason, cause) || !isHalted(settings) {
+	apply.Halt(w.Open())
+	if secret.Result != undo.LeftOut || !strings.HasPrefix(secret.Reason, cause) || !apply.IsHalted(settings) {
 		t.Errorf("the verdicts are %+v and %+v", secret.Outcome, settings.Outcome)
 	}
 	if err := c.stopError(w, obstacles); !strings.Contains(err.Error(), "1 step can't be done") {

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/gather"
 	"keelson.io/keelson/ctl/history"
 	"keelson.io/keelson/ctl/render"
 	"keelson.io/keelson/ctl/versions"
@@ -102,7 +103,7 @@ type undelete struct {
 // prepare checks the flags that depend on each other.
 func (u *undelete) prepare(cmd *cobra.Command) error {
 	if !u.applies() {
-		if len(u.restoreStatus) > 0 {
+		if len(u.RestoreStatus) > 0 {
 			return errors.New("--restore-status can't be used to print manifests, because kubectl ignores their status. Pass --dry-run or --apply")
 		}
 		if !slices.Contains([]cli.Format{cli.FormatYAML, cli.FormatJSON, render.FormatName}, u.format.Format) {
@@ -119,7 +120,7 @@ func (u *undelete) prepare(cmd *cobra.Command) error {
 }
 
 func (u *undelete) run(ctx context.Context, args []string) error {
-	w, err := u.makePlan(ctx, args, point{"since", u.since}, undo.Scope{Manifests: !u.applies()})
+	w, err := u.makePlan(ctx, args, gather.Point{Flag: "since", Text: u.since}, undo.Scope{Manifests: !u.applies()})
 	if err != nil {
 		return err
 	}
@@ -141,7 +142,7 @@ func (u *undelete) createOrPrint(ctx context.Context, w *work) error {
 		return err
 	}
 	u.tell(w)
-	isNarrowed := u.until != "" || u.selector != "" || len(u.exclude) > 0
+	isNarrowed := u.until != "" || u.Selector != "" || len(u.Exclude) > 0
 	switch {
 	case len(w.Steps) > 0:
 		return u.print(ctx, w)
@@ -150,7 +151,7 @@ func (u *undelete) createOrPrint(ctx context.Context, w *work) error {
 	case isNarrowed:
 		return errors.New("no deleted object matches the filters. Check --until, -l and --exclude")
 	}
-	others := versions.Query{Selection: versions.Selection{Prefix: u.Prefix, Except: records()}, Since: w.since}
+	others := versions.Query{Selection: versions.Selection{Prefix: u.Prefix, Except: gather.Records()}, Since: w.Since}
 	if hint := u.HintOnDeletions(ctx, others); hint != "" {
 		return fmt.Errorf("nothing was deleted in namespace %q since %s%s", u.Namespace, u.since, hint)
 	}
@@ -178,7 +179,7 @@ func (u *undelete) print(ctx context.Context, w *work) error {
 		}
 		return u.explainStop(w, "nothing is printed", obstacles)
 	}
-	printer := newPrinter(w.planInput, u.format)
+	printer := newPrinter(w.Input, u.format)
 	if err := printer.print(ctx, w.Steps); err != nil || printer.printed > 0 {
 		return err
 	}
@@ -188,9 +189,9 @@ func (u *undelete) print(ctx context.Context, w *work) error {
 // nothing returns the error for the arguments that have no deleted object.
 func (u *undelete) nothing(ctx context.Context, w *work) error {
 	var errs []error
-	for _, r := range w.references {
+	for _, r := range w.Arguments {
 		isOptionalType := r.Name == "" && len(w.Steps) > 0 // as in "deploy,svc"
-		if slices.Contains(w.Unmatched, targetOf(r)) && !isOptionalType {
+		if slices.Contains(w.Unmatched, gather.TargetOf(r)) && !isOptionalType {
 			errs = append(errs, errors.New(u.whyNothing(ctx, w, r)))
 		}
 	}
@@ -199,10 +200,10 @@ func (u *undelete) nothing(ctx context.Context, w *work) error {
 
 func (u *undelete) whyNothing(ctx context.Context, w *work, r history.Reference) string {
 	where := u.Where(r)
-	gap := slices.IndexFunc(w.gaps, func(res *queryResult) bool { return res.Has(r.Group, r.Plural) && res.Name == r.Name })
+	begins := w.HistoryBegins(r)
 	if hint := u.hintOnNamespace(ctx, w, r); hint != "" {
-		if gap >= 0 && !w.objects.Backups.Asked { // the namespace may be right after all, and the deletion older
-			hint += fmt.Sprintf(". If it was deleted%s before the history began at revision %d, %s", where, w.gaps[gap].Named, w.objects.Backups.Advice())
+		if begins != 0 && !w.Objects.Backups.Asked { // the namespace may be right after all, and the deletion older
+			hint += fmt.Sprintf(". If it was deleted%s before the history began at revision %d, %s", where, begins, w.Objects.Backups.Advice())
 		}
 		return fmt.Sprintf("no deletion of %s was found%s%s", r, where, hint)
 	}
@@ -216,14 +217,14 @@ func (u *undelete) whyNothing(ctx context.Context, w *work, r history.Reference)
 		return fmt.Sprintf("the snapshot does not contain %s%s", r, where)
 	case u.since != "":
 		return fmt.Sprintf("no deletion of %s was found%s since %s", r, where, u.since)
-	case w.objects.Backups.Asked && w.objects.Backups.Err == nil:
+	case w.Objects.Backups.Asked && w.Objects.Backups.Err == nil:
 		return fmt.Sprintf("no deletion of %s was found%s, either in the history or in the backups", r, where)
-	case gap >= 0:
+	case begins != 0:
 		return fmt.Sprintf("no deletion of %s was found%s since the history began at revision %d. If it was deleted earlier, %s",
-			r, where, w.gaps[gap].Named, w.objects.Backups.Advice())
+			r, where, begins, w.Objects.Backups.Advice())
 	}
 	return fmt.Sprintf("no deletion of %s was found%s. If it was deleted before the history began, %s",
-		r, where, w.objects.Backups.Advice())
+		r, where, w.Objects.Backups.Advice())
 }
 
 // hintOnNamespace returns the end of a message that names the other namespaces in which an argument matches, or "".
@@ -231,10 +232,10 @@ func (u *undelete) hintOnNamespace(ctx context.Context, w *work, r history.Refer
 	switch {
 	case !r.Namespaced:
 		return ""
-	case w.assumesAll():
+	case w.AssumesAll():
 		return u.HintOnNamespaces(ctx, r)
 	}
-	return u.HintOnDeletions(ctx, versions.Query{Selection: u.Selection(r), Since: w.since, Until: w.until})
+	return u.HintOnDeletions(ctx, versions.Query{Selection: u.Selection(r), Since: w.Since, Until: w.Until})
 }
 
 // nothingPrinted says why there is no manifest, although objects were deleted.
@@ -249,10 +250,10 @@ func (u *undelete) nothingPrinted(w *work) error {
 		first = min(cmp.Or(first, s.End.Revision), s.End.Revision)
 		last = max(last, s.End.Revision)
 	}
-	if len(w.references) == 0 {
+	if len(w.Arguments) == 0 {
 		return errors.New("nothing is printed, because all deleted objects already exist again")
 	}
-	r := w.references[0]
+	r := w.Arguments[0]
 	what := r.String()
 	namespace := u.Namespace
 	at := last
@@ -262,5 +263,5 @@ func (u *undelete) nothingPrinted(w *work) error {
 		at = first
 	}
 	return fmt.Errorf("nothing is printed for %s%s, because everything that was deleted already exists again. "+
-		`To see it as it was before the deletion, run "%s"`, r, u.Where(r), w.scope.Commands.Get(what, namespace, at-1))
+		`To see it as it was before the deletion, run "%s"`, r, u.Where(r), w.Scope.Commands.Get(what, namespace, at-1))
 }

@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package gather
 
 import (
 	"errors"
@@ -27,12 +27,12 @@ import (
 var recreated = []string{undo.Pods, "replicasets.apps", "controllerrevisions.apps", "endpoints", "endpointslices.discovery.k8s.io"}
 
 // checkCrowded returns an error if the plan needs a crowded resource, and no backup has filled the gap.
-func (p *planInput) checkCrowded(since point) error {
+func (p *Input) checkCrowded(since Point) error {
 	var lacking, problems []string
 	var begins int64
-	for _, resource := range slices.Sorted(maps.Keys(p.short)) {
+	for _, resource := range slices.Sorted(maps.Keys(p.Short)) {
 		plural, group, _ := strings.Cut(resource, ".")
-		if period := p.short[resource]; period.Crowded != "" && p.scope.Needs(group, plural) {
+		if period := p.Short[resource]; period.Crowded != "" && p.Scope.Needs(group, plural) {
 			lacking = append(lacking, resource)
 			problems = append(problems, history.Crowding(period))
 			begins = max(begins, period.Oldest)
@@ -42,20 +42,20 @@ func (p *planInput) checkCrowded(since point) error {
 		return nil
 	}
 	lines := []string{"nothing is written, because the command needs versions that are lost: " + strings.Join(problems, "; ")}
-	hasOthers := slices.ContainsFunc(p.scope.Targets, func(t undo.Target) bool { return !slices.Contains(lacking, t.Resource) })
-	if hasOthers || p.scope.IsWide() {
+	hasOthers := slices.ContainsFunc(p.Scope.Targets, func(t undo.Target) bool { return !slices.Contains(lacking, t.Resource) })
+	if hasOthers || p.Scope.IsWide() {
 		lines = append(lines, adviseToExclude(lacking))
 	}
 	// Without a point in time, the command is about one deletion, which a later point would not cover.
-	hasPeriod := p.scope.HasPoint || p.isUnbounded
-	if hasPeriod && p.until == (versions.Moment{}) {
-		lines = append(lines, fmt.Sprintf("To undo only what happened later, pass --%s rev:%d", since.flag, begins))
+	hasPeriod := p.Scope.HasPoint || p.isUnbounded
+	if hasPeriod && p.Until == (versions.Moment{}) {
+		lines = append(lines, fmt.Sprintf("To undo only what happened later, pass --%s rev:%d", since.Flag, begins))
 	}
 	backups := "To go back further, "
 	if p.isUnbounded {
 		backups += "pass --since with an earlier point in time, and "
 	}
-	return errors.New(strings.Join(append(lines, backups+p.objects.Backups.Advice()), ".\n  "))
+	return errors.New(strings.Join(append(lines, backups+p.Objects.Backups.Advice()), ".\n  "))
 }
 
 func adviseToExclude(resources []string) string {
@@ -64,12 +64,4 @@ func adviseToExclude(resources []string) string {
 		advice += ". Controllers will recreate the objects that they manage, but not an unfinished rollout or objects that you created directly"
 	}
 	return advice
-}
-
-// tellCrowdedSecrets says why a plan lacks the content of Secrets, and what to do.
-func (w *work) tellCrowdedSecrets() {
-	if w.objects.SecretsAreCrowded && len(w.Unread) > 0 && !w.metEncrypted {
-		say(w.Err, "%s. To undo everything else, pass --exclude secrets. To include the Secrets, %s",
-			history.Crowding(w.crowdedSecrets), w.objects.Backups.Advice())
-	}
 }

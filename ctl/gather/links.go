@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package gather
 
 import (
 	"context"
@@ -56,9 +56,9 @@ func withUID(all []types.UID, uid types.UID) []types.UID {
 
 // fetchLinked adds those found objects that may be dependents or owners of the objects that were read, and those whose
 // deletions are pending. A Secret that is only pending is just related to the plan, so its content is not needed.
-func (p *planInput) fetchLinked(ctx context.Context, results []*queryResult) error {
+func (p *Input) fetchLinked(ctx context.Context, results []*queryResult) error {
 	hasOthers := func(res *queryResult) bool {
-		return slices.ContainsFunc(slices.Collect(maps.Keys(res.found)), func(key string) bool { return p.objects.Histories[key] == nil })
+		return slices.ContainsFunc(slices.Collect(maps.Keys(res.found)), func(key string) bool { return p.Objects.Histories[key] == nil })
 	}
 	if !slices.ContainsFunc(results, hasOthers) {
 		return nil
@@ -85,7 +85,7 @@ func (p *planInput) fetchLinked(ctx context.Context, results []*queryResult) err
 }
 
 // readLinks reads the links of all versions of the found objects.
-func (p *planInput) readLinks(ctx context.Context, res *queryResult) error {
+func (p *Input) readLinks(ctx context.Context, res *queryResult) error {
 	q := p.queryOf(res, versions.Links)
 	if q.Keys = res.keys(func(l *links) bool { return !l.isComplete }); len(q.Keys) == 0 {
 		return nil
@@ -99,7 +99,7 @@ func (p *planInput) readLinks(ctx context.Context, res *queryResult) error {
 }
 
 // markLinked follows the owner references of the objects that were read, in both directions.
-func (p *planInput) markLinked(results []*queryResult) {
+func (p *Input) markLinked(results []*queryResult) {
 	neighbours := map[types.UID][]*links{}
 	var queue []types.UID
 	for _, res := range results {
@@ -108,12 +108,12 @@ func (p *planInput) markLinked(results []*queryResult) {
 			for _, uid := range uids {
 				neighbours[uid] = append(neighbours[uid], l)
 			}
-			if p.objects.Histories[key] != nil {
+			if p.Objects.Histories[key] != nil {
 				queue = append(queue, uids...)
 			}
 		}
 	}
-	for _, h := range p.objects.Histories { // some are outside of the searches, or only in a backup
+	for _, h := range p.Objects.Histories { // some are outside of the searches, or only in a backup
 		for _, v := range h.Versions {
 			queue = append(queue, v.UID())
 		}

@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package gather
 
 import (
 	"testing"
@@ -21,14 +21,14 @@ func TestMaskIsNeverRestored(t *testing.T) {
 		return versions.Version{Key: key, Object: k, Revision: 2, Value: []byte(`{"apiVersion":"v1","kind":"Secret","data":{"a":"` + data + `"}}`)}
 	}
 	reader := &history.Reader{}
-	kept := newContents(reader)
+	kept := NewContents(reader)
 	masked := secret("mask")
 	masked.StoredSize = len(masked.Value)
-	first := newPlanInput(reader, kept)
-	if _, err := first.addTo(first.objects.Related, masked, nil); err != nil {
+	first := New(reader, kept)
+	if _, err := first.addTo(first.Objects.Related, masked, nil); err != nil {
 		t.Fatal(err)
 	}
-	second := newPlanInput(reader, kept)
+	second := New(reader, kept)
 	h, err := second.add(secret("real"), nil)
 	if err != nil {
 		t.Fatal(err)

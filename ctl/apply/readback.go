@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package apply
 
 import (
 	"context"
@@ -21,7 +21,7 @@ import (
 // tells what kube-apiserver has changed, and the field managers tell who has written later.
 
 // differences returns the fields in which an object of the cluster is not as wanted.
-func (a *applier) differences(wanted, live *unstructured.Unstructured) (fields.Set, error) {
+func (a *Applier) differences(wanted, live *unstructured.Unstructured) (fields.Set, error) {
 	c, err := undo.Compare(wanted, live)
 	if a.newer { // its defaults for unknown fields are no difference
 		return c.Differ.Where(func(p fields.Path) bool { return !c.Added.Touches(p) }), err
@@ -30,7 +30,7 @@ func (a *applier) differences(wanted, live *unstructured.Unstructured) (fields.S
 }
 
 // noteResponse compares the response to a write with what was wanted. A dry run has nothing else to compare.
-func (a *applier) noteResponse(s *undo.Step, wanted, response *unstructured.Unstructured) error {
+func (a *Applier) noteResponse(s *undo.Step, wanted, response *unstructured.Unstructured) error {
 	altered, err := a.differences(wanted, response)
 	if len(altered) == 0 {
 		return err
@@ -44,21 +44,21 @@ func (a *applier) noteResponse(s *undo.Step, wanted, response *unstructured.Unst
 	return nil
 }
 
-func (a *applier) alteredIn(s *undo.Step) fields.Set {
+func (a *Applier) alteredIn(s *undo.Step) fields.Set {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.altered[s]
 }
 
 // readBacks returns the work of reading the objects back.
-func (a *applier) readBacks(steps []*undo.Step) []task {
+func (a *Applier) readBacks(steps []*undo.Step) []task {
 	return tasksOf(slices.DeleteFunc(slices.Clone(steps), func(s *undo.Step) bool {
 		canCompare := s.Result == undo.Existed && !s.Trouble
 		return s.Result != s.Action.Done() && !canCompare
 	}), a.readBack)
 }
 
-func (a *applier) readBack(ctx context.Context, s *undo.Step) error {
+func (a *Applier) readBack(ctx context.Context, s *undo.Step) error {
 	wanted, err := s.Wanted()
 	if err != nil {
 		return err
@@ -85,7 +85,7 @@ func (a *applier) readBack(ctx context.Context, s *undo.Step) error {
 }
 
 // checkCreated checks an object that was created, or whose name was taken. Controllers may have added to it.
-func (a *applier) checkCreated(s *undo.Step, wanted, live *unstructured.Unstructured) error {
+func (a *Applier) checkCreated(s *undo.Step, wanted, live *unstructured.Unstructured) error {
 	if live == nil || live.GetDeletionTimestamp() != nil {
 		return errors.New("the object was deleted again while the command was running")
 	}
@@ -118,7 +118,7 @@ func (a *applier) checkCreated(s *undo.Step, wanted, live *unstructured.Unstruct
 }
 
 // adviseOnOldData says how to get the data of a deleted object whose name is taken.
-func (a *applier) adviseOnOldData(s *undo.Step, live *unstructured.Unstructured) string {
+func (a *Applier) adviseOnOldData(s *undo.Step, live *unstructured.Unstructured) string {
 	until, err := strconv.ParseInt(live.GetResourceVersion(), 10, 64)
 	if err != nil || !a.readsOwnStore { // revert needs the present
 		return fmt.Sprintf(`To see the old values, run "%s -o yaml"`, a.scope.Commands.Get(s.Name(), s.Object.Namespace, s.LastOfBase()))
@@ -129,7 +129,7 @@ func (a *applier) adviseOnOldData(s *undo.Step, live *unstructured.Unstructured)
 
 // checkVolume checks that a PVC has its old volume. One that a StatefulSet has made gets it a moment later, if it is
 // reserved.
-func (a *applier) checkVolume(ctx context.Context, s *undo.Step, wanted, live *unstructured.Unstructured) error {
+func (a *Applier) checkVolume(ctx context.Context, s *undo.Step, wanted, live *unstructured.Unstructured) error {
 	if name := undo.Text(wanted, "spec", "volumeName"); name != "" && undo.Text(live, "spec", "volumeName") == "" {
 		volume, err := a.findFacts(ctx, undo.PVKind, name)
 		if err != nil {
@@ -146,7 +146,7 @@ func (a *applier) checkVolume(ctx context.Context, s *undo.Step, wanted, live *u
 	return nil
 }
 
-func (a *applier) checkReverted(s *undo.Step, wanted, live *unstructured.Unstructured) error {
+func (a *Applier) checkReverted(s *undo.Step, wanted, live *unstructured.Unstructured) error {
 	if live == nil {
 		return errors.New("the object was deleted while the command was running")
 	}
@@ -176,7 +176,7 @@ func checkPruned(s *undo.Step, live *unstructured.Unstructured) error {
 }
 
 // mismatch returns the error for the fields of an object that are not as wanted, or nil.
-func (a *applier) mismatch(s *undo.Step, differ fields.Set, live *unstructured.Unstructured) error {
+func (a *Applier) mismatch(s *undo.Step, differ fields.Set, live *unstructured.Unstructured) error {
 	if len(differ) == 0 {
 		return nil
 	}

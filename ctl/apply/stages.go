@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package apply
 
 import (
 	"cmp"
@@ -40,9 +40,9 @@ func revertsWebhook(s *undo.Step) bool {
 
 // stages writes the steps of a plan.
 type stages struct {
-	*applier
+	*Applier
 	plan    *undo.Plan
-	dryRuns []*dryRunStep
+	dryRuns []*DryRunStep
 	partial bool
 
 	creator *creator
@@ -51,9 +51,16 @@ type stages struct {
 	stopsAtFailure bool
 }
 
+// Write writes the open steps of a plan, and reads them back. dryRuns are those of Check, or nil. partial is the flag
+// --partial.
+func (a *Applier) Write(ctx context.Context, title string, plan *undo.Plan, dryRuns []*DryRunStep, partial bool) {
+	s := &stages{Applier: a, plan: plan, dryRuns: dryRuns, partial: partial}
+	s.run(ctx, title)
+}
+
 // run writes stage after stage, and reads all back.
 func (s *stages) run(ctx context.Context, title string) {
-	s.creator = newCreator(s.applier, s.plan)
+	s.creator = newCreator(s.Applier, s.plan)
 	s.open = s.plan.Open()
 	s.stopsAtFailure = s.plan.Changes() && !s.partial
 	isInput := setOf(s.plan.Inputs())
@@ -86,7 +93,7 @@ func (s *stages) run(ctx context.Context, title string) {
 	s.creator.addOwners(ctx, s.open)
 	// If kube-apiserver has stored something else for an object, that object may still need the new ones.
 	if !s.partial && slices.ContainsFunc(s.open, func(step *undo.Step) bool { return len(s.alteredIn(step)) > 0 }) {
-		halt(prunes)
+		Halt(prunes)
 	} else {
 		s.writeAll(ctx, prunes)
 	}
@@ -126,7 +133,7 @@ func (s *stages) writeAll(ctx context.Context, steps []*undo.Step) {
 	switch {
 	case ctx.Err() != nil:
 	case s.mustStop():
-		halt(steps)
+		Halt(steps)
 	default:
 		s.finish(ctx, tasksOf(steps, s.write))
 	}
@@ -187,4 +194,27 @@ func (s *stages) noteChangedCRDs(steps []*undo.Step) {
 			s.changedCRDs[step.Object.Name] = true
 		}
 	}
+}
+
+// Halt leaves out the steps of a plan that has stopped.
+func Halt(steps []*undo.Step) {
+	for _, s := range steps {
+		if !s.IsOpen() {
+			continue
+		}
+		if !s.Trouble && s.Question == "" { // otherwise the reason is why the plan stops
+			s.Reason = ""
+		}
+		s.Result = undo.LeftOut
+		s.Unmet = true
+		s.Afterwards = ""
+		s.Note(haltedReason(s))
+	}
+}
+
+// IsHalted says whether a step was left out only because the plan has stopped.
+func IsHalted(s *undo.Step) bool { return s.Reason == haltedReason(s) }
+
+func haltedReason(s *undo.Step) string {
+	return "not " + string(s.Action.Done()) + ", because the plan has stopped"
 }

@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package gather
 
 import (
 	"fmt"
@@ -20,8 +20,8 @@ import (
 	"keelson.io/keelson/undo"
 )
 
-// contents has the values of versions. Only a few are in memory.
-type contents struct {
+// Contents has the values of versions. Only a few are in memory.
+type Contents struct {
 	*history.Spool
 	values []history.Spooled
 	// secrets has the versions of Secrets that the member has given with their content, and not masked.
@@ -34,45 +34,50 @@ type written struct {
 	revision int64
 }
 
-func newContents(r *history.Reader) *contents {
-	return &contents{Spool: r.NewSpool(), secrets: map[written]*undo.Version{}}
+// NewContents returns empty Contents, which the caller closes.
+func NewContents(r *history.Reader) *Contents {
+	return &Contents{Spool: r.NewSpool(), secrets: map[written]*undo.Version{}}
 }
 
-// planInput has the objects that were read for one plan, from the source and from backups.
-type planInput struct {
+// Input has the objects that were read for one plan, from the source and from backups.
+type Input struct {
 	*history.Reader
-	contents *contents
-	objects  undo.Objects
+	Objects undo.Objects
 
-	scope      undo.Scope
-	references []history.Reference // the arguments
-	// since is the point in time, and until the end of the incident. Each may be zero.
-	since, until versions.Moment
+	Scope     undo.Scope
+	Arguments []history.Reference
+	// Since is the point in time, and Until the end of the incident. Each may be zero.
+	Since, Until versions.Moment
 
-	results map[queryKey]*queryResult
+	// Short has the resources of which the history keeps too little.
+	Short history.Short
+	// CrowdedSecrets is set if the history has lost the content of Secrets before the other resources.
+	CrowdedSecrets versions.Period
+	// DropsSecretsEarly says that the members keep old Secrets for a shorter time than other objects.
+	DropsSecretsEarly bool
+	// WantedBackups says that the history has lacked something, and that no --fallback was passed.
+	WantedBackups bool
+	// MetEncrypted says that a version was read for which a key is missing.
+	MetEncrypted bool
+	// Remarks tell the user what could not be read.
+	Remarks []string
+
+	contents *Contents
+	results  map[queryKey]*queryResult
 	// closed has the resources in which the history service has not looked for related objects.
 	closed []registry.Resource
-	// gaps are the results that the history does not cover, and short the resources of which it keeps too little.
-	gaps  []*queryResult
-	short history.Short
+	// gaps are the results that the history does not cover.
+	gaps []*queryResult
 	// isUnbounded says that all deletions of a crowded resource were asked for, so that no backup is old enough.
 	isUnbounded bool
-	// crowdedSecrets is set if the history has lost the content of Secrets before the other resources.
-	crowdedSecrets versions.Period
 	// newest is the source's last revision, once something was read.
 	newest int64
-	// dropsSecretsEarly says that the members keep old Secrets for a shorter time than other objects.
-	dropsSecretsEarly bool
-	// wantedBackups says that the history has lacked something, and that no --fallback was passed.
-	wantedBackups bool
-	// metEncrypted says that a version was read for which a key is missing.
-	metEncrypted bool
-	notes        []string
 }
 
-func newPlanInput(r *history.Reader, kept *contents) *planInput {
-	p := &planInput{Reader: r, contents: kept, results: map[queryKey]*queryResult{}, short: history.Short{}}
-	p.objects = undo.Objects{ClosedKinds: map[schema.GroupKind]bool{}, Histories: map[string]*undo.KeyHistory{}, Related: map[string]*undo.KeyHistory{}, Load: p.load, UnknownFields: p.unknownFields}
+// New returns an empty Input. kept may have the contents of an earlier one.
+func New(r *history.Reader, kept *Contents) *Input {
+	p := &Input{Reader: r, contents: kept, results: map[queryKey]*queryResult{}, Short: history.Short{}}
+	p.Objects = undo.Objects{ClosedKinds: map[schema.GroupKind]bool{}, Histories: map[string]*undo.KeyHistory{}, Related: map[string]*undo.KeyHistory{}, Load: p.load, UnknownFields: p.unknownFields}
 	return p
 }
 
@@ -81,16 +86,16 @@ const manyKeys = 30_000
 
 // masksSecrets says that the command neither writes nor prints any Secret, so that the member need not send their
 // values.
-func (p *planInput) masksSecrets() bool {
-	return !p.scope.Needs("", undo.Secrets) || (p.scope.Manifests && !p.scope.Reveal)
+func (p *Input) masksSecrets() bool {
+	return !p.Scope.Needs("", undo.Secrets) || (p.Scope.Manifests && !p.Scope.Reveal)
 }
 
 // add adds a version to the key histories of the plan. from is nil if it is the source's.
-func (p *planInput) add(v versions.Version, from *undo.Backup) (*undo.KeyHistory, error) {
-	return p.addTo(p.objects.Histories, v, from)
+func (p *Input) add(v versions.Version, from *undo.Backup) (*undo.KeyHistory, error) {
+	return p.addTo(p.Objects.Histories, v, from)
 }
 
-func (p *planInput) addTo(histories map[string]*undo.KeyHistory, v versions.Version, from *undo.Backup) (*undo.KeyHistory, error) {
+func (p *Input) addTo(histories map[string]*undo.KeyHistory, v versions.Version, from *undo.Backup) (*undo.KeyHistory, error) {
 	h := histories[v.Key]
 	if h == nil {
 		h = undo.NewKeyHistory(v.Key, v.Object)
@@ -119,7 +124,7 @@ func (p *planInput) addTo(histories map[string]*undo.KeyHistory, v versions.Vers
 }
 
 // versionOf keeps the value of a version, and returns what a plan needs of it.
-func (p *planInput) versionOf(v versions.Version) (*undo.Version, error) {
+func (p *Input) versionOf(v versions.Version) (*undo.Version, error) {
 	made := &undo.Version{Revision: v.Revision, Seconds: v.Time.Unix(), Created: v.CreateRevision, Deleted: v.Deleted, Withheld: v.Withheld}
 	if v.Deleted || v.Withheld {
 		return made, nil
@@ -134,13 +139,13 @@ func (p *planInput) versionOf(v versions.Version) (*undo.Version, error) {
 		made.Describe(v.Object, o)
 	} else if e, isEncrypted := object.EncryptionOf(v.Value); isEncrypted {
 		made.NeedsKey = history.Decryptable(e)
-		p.metEncrypted = p.metEncrypted || made.NeedsKey
+		p.MetEncrypted = p.MetEncrypted || made.NeedsKey
 	}
 	return made, nil
 }
 
 // load is that of undo.Objects.
-func (p *planInput) load(h *undo.KeyHistory, v *undo.Version) (*unstructured.Unstructured, error) {
+func (p *Input) load(h *undo.KeyHistory, v *undo.Version) (*unstructured.Unstructured, error) {
 	if v.Withheld || v.Deleted {
 		return nil, fmt.Errorf("the content of %s at revision %d is not available. "+
 			"If you have backups from that time, pass their location with --fallback. "+
@@ -154,7 +159,7 @@ func (p *planInput) load(h *undo.KeyHistory, v *undo.Version) (*unstructured.Uns
 }
 
 // unknownFields is that of undo.Objects.
-func (p *planInput) unknownFields(v *undo.Version) string {
+func (p *Input) unknownFields(v *undo.Version) string {
 	value, _ := p.contents.Get(p.contents.values[v.Content]) // load reports the error
 	return manifest.UnknownFields(value)
 }
@@ -168,19 +173,19 @@ func selects(s versions.Selection, k registry.Key) bool {
 }
 
 // selectionOf selects one object.
-func (p *planInput) selectionOf(k registry.Key) versions.Selection {
+func (p *Input) selectionOf(k registry.Key) versions.Selection {
 	r := &registry.Resource{Group: k.Group, Plural: k.Resource, Namespaced: k.Namespace != ""}
 	return versions.Selection{Prefix: p.Prefix, Resource: r, Namespace: k.Namespace, Name: k.Name}
 }
 
 // builtin selects all objects of a built-in resource in a namespace, or in all.
-func (p *planInput) builtin(resource, namespace string) versions.Selection {
+func (p *Input) builtin(resource, namespace string) versions.Selection {
 	t, _ := manifest.Find(resource)
 	return versions.Selection{Prefix: p.Prefix, Resource: &t.Resource, Namespace: namespace}
 }
 
 // objectsOfCRD selects all objects of a CRD.
-func (p *planInput) objectsOfCRD(crd string) versions.Selection {
+func (p *Input) objectsOfCRD(crd string) versions.Selection {
 	plural, group, _ := strings.Cut(crd, ".")
-	return versions.Selection{Prefix: p.Prefix, Resource: &registry.Resource{Group: group, Plural: plural}, Namespace: p.confinedTo()}
+	return versions.Selection{Prefix: p.Prefix, Resource: &registry.Resource{Group: group, Plural: plural}, Namespace: p.ConfinedTo()}
 }

@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package gather
 
 import (
 	"cmp"
@@ -19,9 +19,9 @@ import (
 )
 
 // readPresent reads what the planner asks for of the objects that exist. cluster may be nil.
-func (p *planInput) readPresent(ctx context.Context, cluster *applier) error {
-	needs := undo.PresentNeeds(&p.objects, p.scope)
-	now := newStoreFinder(p)
+func (p *Input) readPresent(ctx context.Context, cluster *kube.Client) error {
+	needs := undo.PresentNeeds(&p.Objects, p.Scope)
+	now := NewFinder(p)
 	if cluster != nil && !p.From.Runs() {
 		if err := p.askForPending(ctx, cluster, needs.Deleted); err != nil {
 			return err
@@ -33,23 +33,23 @@ func (p *planInput) readPresent(ctx context.Context, cluster *applier) error {
 		_, _ = p.readRelated(ctx, p.ownSource(), q)
 	}
 	if p.From.IsBackup() { // which does not tell what exists
-		p.objects.Unreadable = needs.Areas
+		p.Objects.Unreadable = needs.Areas
 		return nil
 	}
 	if needs.Disks {
 		err := now.readDisks(ctx)
-		p.objects.DisksAreClosed = p.scope.IsConfined && errors.Is(err, rpctypes.ErrPermissionDenied)
-		if err != nil && !p.objects.DisksAreClosed {
+		p.Objects.DisksAreClosed = p.Scope.IsConfined && errors.Is(err, rpctypes.ErrPermissionDenied)
+		if err != nil && !p.Objects.DisksAreClosed {
 			return fmt.Errorf("nothing was changed, because keelsonctl can't check whether the plan would delete the data of a PVC: %w",
 				err)
 		}
 	}
-	p.objects.Unreadable = map[undo.Area]bool{}
+	p.Objects.Unreadable = map[undo.Area]bool{}
 	for area := range needs.Areas {
 		q := versions.Query{Selection: p.selectionOfArea(area), Since: versions.Newest}
 		if _, err := p.readRelated(ctx, p.Source, q); errors.Is(err, rpctypes.ErrPermissionDenied) {
-			p.notes = append(p.notes, fmt.Sprintf("can't check the existing %s: %v", area.Resource, err))
-			p.objects.Unreadable[area] = true
+			p.Remarks = append(p.Remarks, fmt.Sprintf("can't check the existing %s: %v", area.Resource, err))
+			p.Objects.Unreadable[area] = true
 		} else if err != nil {
 			return err
 		}
@@ -62,11 +62,11 @@ func (p *planInput) readPresent(ctx context.Context, cluster *applier) error {
 	}
 	err := p.readPending(ctx, needs.Incident)
 	if errors.Is(err, rpctypes.ErrPermissionDenied) {
-		p.notes = append(p.notes, fmt.Sprintf("can't search for other objects that are still being deleted: %v", err))
+		p.Remarks = append(p.Remarks, fmt.Sprintf("can't search for other objects that are still being deleted: %v", err))
 	} else if err != nil {
 		return err
 	}
-	p.objects.AskedCluster = cluster != nil
+	p.Objects.AskedCluster = cluster != nil
 	if cluster == nil {
 		return nil
 	}
@@ -79,11 +79,11 @@ func (p *planInput) readPresent(ctx context.Context, cluster *applier) error {
 }
 
 // readRelated adds the selected objects, and returns them. No step writes a related object, so Secrets are masked.
-func (p *planInput) readRelated(ctx context.Context, from versions.Source, q versions.Query) ([]*undo.KeyHistory, error) {
+func (p *Input) readRelated(ctx context.Context, from versions.Source, q versions.Query) ([]*undo.KeyHistory, error) {
 	found := map[*undo.KeyHistory]bool{}
 	q.Masked = true
 	period, err := from.Read(ctx, q, func(v versions.Version) error {
-		h, err := p.addTo(p.objects.Related, v, nil)
+		h, err := p.addTo(p.Objects.Related, v, nil)
 		found[h] = true
 		return err
 	})
@@ -92,7 +92,7 @@ func (p *planInput) readRelated(ctx context.Context, from versions.Source, q ver
 	}
 	p.closed = append(p.closed, period.Closed...)
 	for h := range found {
-		if q.Since == p.since {
+		if q.Since == p.Since {
 			h.Then = period.Since
 		}
 	}
@@ -100,7 +100,7 @@ func (p *planInput) readRelated(ctx context.Context, from versions.Source, q ver
 }
 
 // readChosen adds those of the selected objects that still exist and are wanted, as they are now.
-func (p *planInput) readChosen(ctx context.Context, q versions.Query, wanted func(*links) bool) error {
+func (p *Input) readChosen(ctx context.Context, q versions.Query, wanted func(*links) bool) error {
 	var keys []string
 	q.Detail = versions.Links
 	_, err := p.ownSource().Read(ctx, q, func(v versions.Version) error {
@@ -119,7 +119,7 @@ func (p *planInput) readChosen(ctx context.Context, q versions.Query, wanted fun
 }
 
 // readKeys adds some of the selected objects, as they are now. The keys are in order.
-func (p *planInput) readKeys(ctx context.Context, s versions.Selection, keys []string) error {
+func (p *Input) readKeys(ctx context.Context, s versions.Selection, keys []string) error {
 	if len(keys) == 0 {
 		return nil
 	}
@@ -130,12 +130,12 @@ func (p *planInput) readKeys(ctx context.Context, s versions.Selection, keys []s
 
 // readDisks reads the PVCs and PVs, the Pods beside a PVC that is being deleted, and what all these would go with. A
 // step in a namespace can only affect the PVCs of that namespace.
-func (s *storeFinder) readDisks(ctx context.Context) error {
+func (s *Finder) readDisks(ctx context.Context) error {
 	since := versions.Newest
-	if s.scope.Reverts { // which asks which PVCs are new
-		since = s.since
+	if s.Scope.Reverts { // which asks which PVCs are new
+		since = s.Since
 	}
-	namespace := cmp.Or(s.confinedTo(), s.onlyNamespace())
+	namespace := cmp.Or(s.ConfinedTo(), s.onlyNamespace())
 	pvcs, err := s.readRelated(ctx, s.Source, versions.Query{Selection: s.builtin(undo.PVCs, namespace), Since: since})
 	if err != nil {
 		return err
@@ -161,9 +161,9 @@ func (s *storeFinder) readDisks(ctx context.Context) error {
 }
 
 // onlyNamespace returns the one namespace that the plan can affect, or "" if there is no such namespace.
-func (p *planInput) onlyNamespace() string {
+func (p *Input) onlyNamespace() string {
 	namespaces := map[string]bool{}
-	for _, h := range p.objects.Histories {
+	for _, h := range p.Objects.Histories {
 		isOnlyCreated := h.Object.Namespace == "" && h.Last().Deleted
 		isUnchanged := h.Last().Revision <= h.Then
 		if !isOnlyCreated && !isUnchanged {
@@ -177,7 +177,7 @@ func (p *planInput) onlyNamespace() string {
 }
 
 // readVolumes reads the PVs of the PVCs in a namespace, or all PVs.
-func (s *storeFinder) readVolumes(ctx context.Context, namespace string, pvcs []*undo.KeyHistory) ([]*undo.KeyHistory, error) {
+func (s *Finder) readVolumes(ctx context.Context, namespace string, pvcs []*undo.KeyHistory) ([]*undo.KeyHistory, error) {
 	if namespace == "" {
 		return s.readRelated(ctx, s.Source, versions.Query{Selection: s.builtin(undo.PVs, ""), Since: versions.Newest})
 	}
@@ -192,12 +192,12 @@ func (s *storeFinder) readVolumes(ctx context.Context, namespace string, pvcs []
 }
 
 // readAncestors reads the owners, the namespaces and the CRDs of some objects, and theirs, one generation at a time.
-func (s *storeFinder) readAncestors(ctx context.Context, generation []*undo.KeyHistory) (err error) {
+func (s *Finder) readAncestors(ctx context.Context, generation []*undo.KeyHistory) (err error) {
 	seen := map[undo.Reference]bool{}
 	for len(generation) > 0 && err == nil {
 		var parents []undo.Reference
 		for _, h := range generation {
-			for _, ref := range s.objects.Parents(h) {
+			for _, ref := range s.Objects.Parents(h) {
 				if !seen[ref] {
 					seen[ref] = true
 					parents = append(parents, ref)
@@ -210,7 +210,7 @@ func (s *storeFinder) readAncestors(ctx context.Context, generation []*undo.KeyH
 }
 
 // convert asks kube-apiserver for an object in the API version that it had. If that is not served, the plan says so.
-func (p *planInput) convert(ctx context.Context, cluster *applier, h *undo.KeyHistory, then *undo.Version) error {
+func (p *Input) convert(ctx context.Context, cluster *kube.Client, h *undo.KeyHistory, then *undo.Version) error {
 	r, err := cluster.Resource(ctx, then.Kind())
 	if errors.Is(err, kube.ErrNotServed) {
 		return nil
@@ -220,7 +220,7 @@ func (p *planInput) convert(ctx context.Context, cluster *applier, h *undo.KeyHi
 	}
 	live, err := cluster.Get(ctx, r, h.Object.Namespace, h.Object.Name)
 	if kube.IsTransient(err) {
-		p.notes = append(p.notes, fmt.Sprintf("%s can't be converted to its old API version: %v", h.Where(), err))
+		p.Remarks = append(p.Remarks, fmt.Sprintf("%s can't be converted to its old API version: %v", h.Where(), err))
 		return nil
 	}
 	if live == nil {

@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package apply
 
 import (
 	"context"
@@ -19,17 +19,17 @@ import (
 	"keelson.io/keelson/undo"
 )
 
-// finder tells what exists now: the cluster, or else the store.
-type finder interface {
+// Finder tells what exists now: the cluster, or else the store.
+type Finder interface {
 	// Find returns an object, or nil if it does not exist.
 	Find(ctx context.Context, kind schema.GroupVersionKind, namespace, name string) (*unstructured.Unstructured, error)
-	// lives says whether the history service has told that an owner still exists.
-	lives(owner types.UID) bool
+	// Lives says whether the history service has told that an owner still exists.
+	Lives(owner types.UID) bool
 }
 
-// renew returns a deleted object as it can be created, without references to owners. plainStatus says that its status
+// Renew returns a deleted object as it can be created, without references to owners. plainStatus says that its status
 // is no subresource, and so ordinary data.
-func renew(ctx context.Context, now finder, old *unstructured.Unstructured, plainStatus bool) (*unstructured.Unstructured, error) {
+func Renew(ctx context.Context, now Finder, old *unstructured.Unstructured, plainStatus bool) (*unstructured.Unstructured, error) {
 	o := old.DeepCopy()
 	manifest.Renew(o)
 	if status, ok := old.Object["status"]; ok && plainStatus {
@@ -48,12 +48,12 @@ func renew(ctx context.Context, now finder, old *unstructured.Unstructured, plai
 	return o, nil
 }
 
-// existingOwners returns the references whose owners exist, with the UIDs that these have now. It notes the others.
-func existingOwners(ctx context.Context, now finder, namespace string, refs []metav1.OwnerReference, v *undo.Outcome) (found []metav1.OwnerReference, err error) {
+// ExistingOwners returns the references whose owners exist, with the UIDs that these have now. It notes the others.
+func ExistingOwners(ctx context.Context, now Finder, namespace string, refs []metav1.OwnerReference, v *undo.Outcome) (found []metav1.OwnerReference, err error) {
 	for _, ref := range refs {
 		owner, err := now.Find(ctx, undo.KindOf(ref), namespace, ref.Name)
 		isClosed := apierrors.IsForbidden(err) || errors.Is(err, rpctypes.ErrPermissionDenied)
-		if isClosed && now.lives(ref.UID) {
+		if isClosed && now.Lives(ref.UID) {
 			found = append(found, ref)
 			continue
 		}
@@ -70,9 +70,9 @@ func existingOwners(ctx context.Context, now finder, namespace string, refs []me
 	return found, nil
 }
 
-// renewInnerOwners is existingOwners for the references inside an object. lacksOwner says that one was removed whose
+// RenewInnerOwners is ExistingOwners for the references inside an object. lacksOwner says that one was removed whose
 // owner the plan creates.
-func renewInnerOwners(ctx context.Context, now finder, s *undo.Step, o *unstructured.Unstructured) (lacksOwner bool, err error) {
+func RenewInnerOwners(ctx context.Context, now Finder, s *undo.Step, o *unstructured.Unstructured) (lacksOwner bool, err error) {
 	undo.EditInnerReferences(o, func(ref metav1.OwnerReference) types.UID {
 		comesEarlier, isRenewed := s.InnerOwners[ref.UID]
 		if !isRenewed || err != nil {
@@ -80,7 +80,7 @@ func renewInnerOwners(ctx context.Context, now finder, s *undo.Step, o *unstruct
 		}
 		var notes undo.Outcome
 		var found []metav1.OwnerReference
-		found, err = existingOwners(ctx, now, s.Object.Namespace, []metav1.OwnerReference{ref}, &notes)
+		found, err = ExistingOwners(ctx, now, s.Object.Namespace, []metav1.OwnerReference{ref}, &notes)
 		switch {
 		case len(found) > 0:
 			return found[0].UID
@@ -94,13 +94,13 @@ func renewInnerOwners(ctx context.Context, now finder, s *undo.Step, o *unstruct
 	return lacksOwner, err
 }
 
-// needInnerOwners is renewInnerOwners for a write. A dry run has created no owner, and checks the old references.
-func (a *applier) needInnerOwners(ctx context.Context, s *undo.Step, o *unstructured.Unstructured) error {
+// needInnerOwners is RenewInnerOwners for a write. A dry run has created no owner, and checks the old references.
+func (a *Applier) needInnerOwners(ctx context.Context, s *undo.Step, o *unstructured.Unstructured) error {
 	if len(s.InnerOwners) == 0 {
 		return nil
 	}
 	renewed := o.DeepCopy()
-	lacksOwner, err := renewInnerOwners(ctx, a, s, renewed)
+	lacksOwner, err := RenewInnerOwners(ctx, a, s, renewed)
 	switch {
 	case err != nil:
 		return err

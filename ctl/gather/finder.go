@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package gather
 
 import (
 	"context"
@@ -17,9 +17,9 @@ import (
 	"keelson.io/keelson/undo"
 )
 
-// storeFinder finds single objects in the store, as they are now.
-type storeFinder struct {
-	*planInput
+// Finder finds single objects in the store, as they are now.
+type Finder struct {
+	*Input
 	types map[schema.GroupKind]*manifest.Type // nil: there is no such type
 	found map[undo.Reference]*undo.KeyHistory // nil: there is no such object
 	areas map[undo.Reference]*area            // by a reference without a name
@@ -42,15 +42,16 @@ type spooledVersion struct {
 	value history.Spooled
 }
 
-func newStoreFinder(p *planInput) *storeFinder {
-	return &storeFinder{
-		planInput: p, types: map[schema.GroupKind]*manifest.Type{},
+// NewFinder returns a Finder that adds what it finds to the related objects of an Input.
+func NewFinder(p *Input) *Finder {
+	return &Finder{
+		Input: p, types: map[schema.GroupKind]*manifest.Type{},
 		found: map[undo.Reference]*undo.KeyHistory{}, areas: map[undo.Reference]*area{},
 	}
 }
 
 // typeOf returns the type of a kind, or nil if there is no such type.
-func (s *storeFinder) typeOf(ctx context.Context, kind schema.GroupKind) *manifest.Type {
+func (s *Finder) typeOf(ctx context.Context, kind schema.GroupKind) *manifest.Type {
 	t, known := s.types[kind]
 	if !known {
 		if found, err := s.Resource(ctx, kind.String()); err == nil {
@@ -62,7 +63,7 @@ func (s *storeFinder) typeOf(ctx context.Context, kind schema.GroupKind) *manife
 }
 
 // keyOf returns the key of an object whose type is known.
-func (s *storeFinder) keyOf(t *manifest.Type, ref undo.Reference) registry.Key {
+func (s *Finder) keyOf(t *manifest.Type, ref undo.Reference) registry.Key {
 	k := registry.Key{Prefix: s.Prefix, Group: t.Group, Resource: t.Plural, Name: ref.Name}
 	if t.Namespaced {
 		k.Namespace = ref.Namespace
@@ -71,7 +72,7 @@ func (s *storeFinder) keyOf(t *manifest.Type, ref undo.Reference) registry.Key {
 }
 
 // readAll adds those of some objects that exist to the related objects of the plan, and returns them. It reads once.
-func (s *storeFinder) readAll(ctx context.Context, refs []undo.Reference) ([]*undo.KeyHistory, error) {
+func (s *Finder) readAll(ctx context.Context, refs []undo.Reference) ([]*undo.KeyHistory, error) {
 	all := versions.Selection{Prefix: s.Prefix, Facts: true}
 	for _, ref := range refs {
 		t := s.typeOf(ctx, ref.Kind)
@@ -91,14 +92,14 @@ func (s *storeFinder) readAll(ctx context.Context, refs []undo.Reference) ([]*un
 	found, err := s.readRelated(ctx, s.Source, versions.Query{Selection: all, Since: versions.Newest})
 	for kind, t := range s.types {
 		if t != nil && slices.Contains(s.closed, registry.Resource{Group: t.Group, Plural: t.Plural}) {
-			s.objects.ClosedKinds[kind] = true
+			s.Objects.ClosedKinds[kind] = true
 		}
 	}
 	return found, err
 }
 
 // read adds an object to the related objects of the plan, and returns it. It is nil if it does not exist.
-func (s *storeFinder) read(ctx context.Context, ref undo.Reference) (*undo.KeyHistory, error) {
+func (s *Finder) read(ctx context.Context, ref undo.Reference) (*undo.KeyHistory, error) {
 	if h, known := s.found[ref]; known {
 		return h, nil
 	}
@@ -116,7 +117,7 @@ func (s *storeFinder) read(ctx context.Context, ref undo.Reference) (*undo.KeyHi
 }
 
 // readOne is read for an object whose type is known.
-func (s *storeFinder) readOne(ctx context.Context, kind schema.GroupKind, one versions.Selection) (*undo.KeyHistory, error) {
+func (s *Finder) readOne(ctx context.Context, kind schema.GroupKind, one versions.Selection) (*undo.KeyHistory, error) {
 	id := undo.Reference{Kind: kind, Namespace: one.Namespace}
 	if s.areas[id] == nil {
 		s.areas[id] = &area{}
@@ -142,11 +143,11 @@ func (s *storeFinder) readOne(ctx context.Context, kind schema.GroupKind, one ve
 	if v.Value, err = s.contents.Get(v.value); err != nil {
 		return nil, err
 	}
-	return s.addTo(s.objects.Related, v.Version, nil)
+	return s.addTo(s.Objects.Related, v.Version, nil)
 }
 
 // readWholeArea returns an object and its neighbours by name. Only those that are asked for join the plan's input.
-func (s *storeFinder) readWholeArea(ctx context.Context, one versions.Selection) (map[string]spooledVersion, error) {
+func (s *Finder) readWholeArea(ctx context.Context, one versions.Selection) (map[string]spooledVersion, error) {
 	one.Name = ""
 	objects := map[string]spooledVersion{}
 	_, err := s.Source.Read(ctx, versions.Query{Selection: one, Since: versions.Newest, Masked: true}, func(v versions.Version) error {
@@ -161,8 +162,8 @@ func (s *storeFinder) readWholeArea(ctx context.Context, one versions.Selection)
 	return objects, nil
 }
 
-// Find implements finder. A snapshot does not tell what exists now, and neither does an object that can't be read.
-func (s *storeFinder) Find(ctx context.Context, kind schema.GroupVersionKind, namespace, name string) (*unstructured.Unstructured, error) {
+// Find implements apply.Finder. A snapshot does not tell what exists now, and neither does an object that can't be read.
+func (s *Finder) Find(ctx context.Context, kind schema.GroupVersionKind, namespace, name string) (*unstructured.Unstructured, error) {
 	if s.From.IsBackup() {
 		return nil, nil
 	}
@@ -171,4 +172,13 @@ func (s *storeFinder) Find(ctx context.Context, kind schema.GroupVersionKind, na
 		return nil, err
 	}
 	return s.load(h, h.Last())
+}
+
+// CRD returns the CRD of a resource as the source has it last. It is nil if there is none that can be read.
+func (s *Finder) CRD(ctx context.Context, resource string) (crd *unstructured.Unstructured, err error) {
+	h, err := s.read(ctx, undo.Reference{Kind: undo.CRDKind.GroupKind(), Name: resource})
+	if h != nil {
+		crd, _ = s.load(h, h.Last())
+	}
+	return crd, err
 }

@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package gather
 
 import (
 	"context"
@@ -71,16 +71,16 @@ func (res *queryResult) lacksCrowded() bool {
 func isCovered(p versions.Period) bool { return max(p.Since, 1) >= p.Named }
 
 // search finds the selected objects that were deleted after a point in time, or whose deletion has begun.
-func (p *planInput) search(ctx context.Context, s versions.Selection, since versions.Moment) (*queryResult, error) {
+func (p *Input) search(ctx context.Context, s versions.Selection, since versions.Moment) (*queryResult, error) {
 	id := keyOf(s, since)
 	if res := p.results[id]; res != nil {
 		return res, nil
 	}
 	res := &queryResult{Selection: s, since: since, histories: map[string]*undo.KeyHistory{}, found: map[string]*links{}}
-	assumesAll := p.assumesAll()
+	AssumesAll := p.AssumesAll()
 	q := p.queryOf(res, versions.Links)
-	q.OnlyDeletions = !assumesAll
-	q.OnlyPending = !assumesAll
+	q.OnlyDeletions = !AssumesAll
+	q.OnlyPending = !AssumesAll
 	var err error
 	res.Period, err = p.Source.Read(ctx, q, func(v versions.Version) error {
 		if res.found[v.Key] == nil {
@@ -95,7 +95,7 @@ func (p *planInput) search(ctx context.Context, s versions.Selection, since vers
 	if err != nil {
 		return nil, err
 	}
-	maps.DeleteFunc(res.found, func(_ string, l *links) bool { return !l.isDeleted && !l.isPending && !assumesAll })
+	maps.DeleteFunc(res.found, func(_ string, l *links) bool { return !l.isDeleted && !l.isPending && !AssumesAll })
 	p.WarnOfGap(res.Period)
 	p.WarnOfCreation(q, res.Period)
 	if res.covered() && !res.Exact() {
@@ -106,20 +106,20 @@ func (p *planInput) search(ctx context.Context, s versions.Selection, since vers
 }
 
 // queryOf returns the query for the versions of a search.
-func (p *planInput) queryOf(res *queryResult, detail versions.Detail) versions.Query {
-	isChanged := !p.assumesAll() && res.Name == ""
+func (p *Input) queryOf(res *queryResult, detail versions.Detail) versions.Query {
+	isChanged := !p.AssumesAll() && res.Name == ""
 	return versions.Query{Selection: res.Selection, Since: res.since, Changed: isChanged, Withheld: true, Detail: detail, Masked: p.masksSecrets()}
 }
 
-// assumesAll says whether all objects count as deleted, because a snapshot does not tell what exists now. With a point
+// AssumesAll says whether all objects count as deleted, because a snapshot does not tell what exists now. With a point
 // in time, only the deletions in a WAL archive count.
-func (p *planInput) assumesAll() bool {
-	usesWAL := p.From.HasWALArchive && p.scope.HasPoint
+func (p *Input) AssumesAll() bool {
+	usesWAL := p.From.HasWALArchive && p.Scope.HasPoint
 	return p.From.IsBackup() && !usesWAL
 }
 
 // fetchAll adds the versions of all objects that some searches have found.
-func (p *planInput) fetchAll(ctx context.Context, results ...*queryResult) error {
+func (p *Input) fetchAll(ctx context.Context, results ...*queryResult) error {
 	for _, res := range results {
 		if err := p.fetch(ctx, res, func(*links) bool { return true }); err != nil {
 			return err
@@ -129,7 +129,7 @@ func (p *planInput) fetchAll(ctx context.Context, results ...*queryResult) error
 }
 
 // fetch adds the versions of the found objects that are wanted.
-func (p *planInput) fetch(ctx context.Context, res *queryResult, wanted func(*links) bool) error {
+func (p *Input) fetch(ctx context.Context, res *queryResult, wanted func(*links) bool) error {
 	q := p.queryOf(res, versions.Whole)
 	q.Keys = res.keys(func(l *links) bool { return !l.isFetched && wanted(l) })
 	if len(q.Keys) == 0 {
@@ -144,7 +144,7 @@ func (p *planInput) fetch(ctx context.Context, res *queryResult, wanted func(*li
 	}
 	for _, key := range q.Keys {
 		res.found[key].isFetched = true
-		if h := res.histories[key]; h != nil && p.assumesAll() && !h.Last().Deleted {
+		if h := res.histories[key]; h != nil && p.AssumesAll() && !h.Last().Deleted {
 			h.Add(&undo.Version{Revision: res.Until + 1, Deleted: true, Assumed: true})
 		}
 	}
@@ -163,7 +163,7 @@ func (res *queryResult) keys(passes func(*links) bool) (keys []string) {
 	return keys
 }
 
-func (p *planInput) addToResult(res *queryResult, v versions.Version) error {
+func (p *Input) addToResult(res *queryResult, v versions.Version) error {
 	h, err := p.add(v, nil)
 	if err == nil {
 		res.histories[h.Key] = h // v.Key is another copy
@@ -172,14 +172,14 @@ func (p *planInput) addToResult(res *queryResult, v versions.Version) error {
 }
 
 // finishResult notes what a result says about the source, and sets the period of its key histories.
-func (p *planInput) finishResult(ctx context.Context, res *queryResult) error {
+func (p *Input) finishResult(ctx context.Context, res *queryResult) error {
 	p.newest = res.Until
-	p.objects.Backups.Scheduled = res.HasBackups
-	p.objects.Backups.None = res.NoBackups
+	p.Objects.Backups.Scheduled = res.HasBackups
+	p.Objects.Backups.None = res.NoBackups
 	isSecrets := res.resource() == undo.Secrets
 	if isSecrets && res.Crowded != "" {
-		p.crowdedSecrets = res.Period
-		p.objects.SecretsAreCrowded = true
+		p.CrowdedSecrets = res.Period
+		p.Objects.SecretsAreCrowded = true
 	}
 	if isSecrets && res.Shorter && p.From.Runs() {
 		// An earlier point in time may only tell of an earlier retention.
@@ -187,24 +187,24 @@ func (p *planInput) finishResult(ctx context.Context, res *queryResult) error {
 		if err != nil {
 			return err
 		}
-		p.dropsSecretsEarly = now.Shorter
+		p.DropsSecretsEarly = now.Shorter
 	}
-	if p.scope.HasPoint {
-		res.then = &resolved{p.since, res.Period}
+	if p.Scope.HasPoint {
+		res.then = &resolved{p.Since, res.Period}
 	}
 	mayGetHistories := len(res.histories)+len(res.found) > 0 || !res.covered()
-	if p.until != (versions.Moment{}) && mayGetHistories {
-		period, err := source.PeriodAt(ctx, p.Source, versions.Query{Selection: res.Selection, Withheld: true}, p.until)
+	if p.Until != (versions.Moment{}) && mayGetHistories {
+		period, err := source.PeriodAt(ctx, p.Source, versions.Query{Selection: res.Selection, Withheld: true}, p.Until)
 		switch {
 		case err != nil:
 			return fmt.Errorf("can't use --until: %w", err)
 		case isCovered(period) && !period.Exact():
 			return fmt.Errorf("can't use --until: %w", history.Inexact(period))
-		case p.scope.HasPoint && period.Since < res.Since:
+		case p.Scope.HasPoint && period.Since < res.Since:
 			return errors.New("--until is before the point in time that you passed with --to or --since. " +
 				"Set --until to the end of the incident")
 		}
-		res.until = &resolved{p.until, period}
+		res.until = &resolved{p.Until, period}
 	}
 	res.setPeriod()
 	return nil

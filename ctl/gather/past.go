@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package gather
 
 import (
 	"context"
@@ -21,8 +21,8 @@ import (
 // This file reads the past: what the arguments cover, and then what the planner asks for. It decides nothing.
 
 // readChanges reads all versions that the arguments of revert have had since the point in time.
-func (p *planInput) readChanges(ctx context.Context, args []string, since point) error {
-	selections, err := p.Selections(ctx, args, p.since)
+func (p *Input) readChanges(ctx context.Context, args []string, since Point) error {
+	selections, err := p.Selections(ctx, args, p.Since)
 	if err != nil {
 		return err
 	}
@@ -30,16 +30,16 @@ func (p *planInput) readChanges(ctx context.Context, args []string, since point)
 		selections = history.WithoutEventsAndLeases(selections)
 	}
 	for _, s := range selections {
-		res := &queryResult{Selection: s, since: p.since, histories: map[string]*undo.KeyHistory{}}
-		q := versions.Query{Selection: s, Since: p.since, Changed: s.Name == "", Withheld: true, Masked: p.masksSecrets()}
+		res := &queryResult{Selection: s, since: p.Since, histories: map[string]*undo.KeyHistory{}}
+		q := versions.Query{Selection: s, Since: p.Since, Changed: s.Name == "", Withheld: true, Masked: p.masksSecrets()}
 		res.Period, err = p.Read(ctx, q, func(v versions.Version) error { return p.addToResult(res, v) })
 		if err != nil {
 			return err
 		}
 		if err := history.CheckCreated(s.Namespace, res.Period); err != nil {
-			return fmt.Errorf("can't revert with --%s %s: %w", since.flag, since.text, err)
+			return fmt.Errorf("can't revert with --%s %s: %w", since.Flag, since.Text, err)
 		}
-		if p.scope.Manager != "" && res.GapUntil != 0 {
+		if p.Scope.Manager != "" && res.GapUntil != 0 {
 			return fmt.Errorf("--by needs a record of every write after the --since time, "+
 				"but writes between revisions %d and %d are missing from both the history and the backups. "+
 				"Pass a later --since, or use --to instead of --by",
@@ -49,25 +49,25 @@ func (p *planInput) readChanges(ctx context.Context, args []string, since point)
 			return err
 		}
 	}
-	p.ForOlder = p.objects.Backups.Advice() // the member has told by now whether it has backups
-	short, err := p.CheckHistory(ctx, p.since)
+	p.ForOlder = p.Objects.Backups.Advice() // the member has told by now whether it has backups
+	short, err := p.CheckHistory(ctx, p.Since)
 	if err != nil {
-		return fmt.Errorf("can't revert with --%s %s: %w", since.flag, since.text, err)
+		return fmt.Errorf("can't revert with --%s %s: %w", since.Flag, since.Text, err)
 	}
-	maps.Copy(p.short, short)
+	maps.Copy(p.Short, short)
 	// These objects would look new. So would those of a crowded resource, but checkCrowded lets no plan write them.
-	maps.DeleteFunc(p.objects.Histories, func(_ string, h *undo.KeyHistory) bool { return p.short[h.Resource()].Shorter })
-	histories := slices.Collect(maps.Values(p.objects.Histories))
-	for _, r := range p.references {
+	maps.DeleteFunc(p.Objects.Histories, func(_ string, h *undo.KeyHistory) bool { return p.Short[h.Resource()].Shorter })
+	histories := slices.Collect(maps.Values(p.Objects.Histories))
+	for _, r := range p.Arguments {
 		if r.Name != "" && !slices.ContainsFunc(histories, func(h *undo.KeyHistory) bool { return selects(p.Selection(r), h.Object) }) {
-			return fmt.Errorf("%s does not exist%s, and did not exist at %s either%s", r, p.Where(r), since.text, p.HintOnNamespaces(ctx, r))
+			return fmt.Errorf("%s does not exist%s, and did not exist at %s either%s", r, p.Where(r), since.Text, p.HintOnNamespaces(ctx, r))
 		}
 	}
 	return nil
 }
 
 // readPast reads deletions from the history, and then from as many backups as it takes.
-func (p *planInput) readPast(ctx context.Context, backups *fallback) error {
+func (p *Input) readPast(ctx context.Context, backups *fallback) error {
 	for {
 		missing, err := p.readDeletions(ctx)
 		if err != nil {
@@ -83,10 +83,10 @@ func (p *planInput) readPast(ctx context.Context, backups *fallback) error {
 }
 
 // readDeletions asks the history once. It returns what only a backup can have, and notes the gaps.
-func (p *planInput) readDeletions(ctx context.Context) ([]undo.MissingContent, error) {
+func (p *Input) readDeletions(ctx context.Context) ([]undo.MissingContent, error) {
 	p.gaps = nil
-	p.notes = nil
-	if !p.scope.Reverts {
+	p.Remarks = nil
+	if !p.Scope.Reverts {
 		if err := p.readArguments(ctx); err != nil {
 			return nil, err
 		}
@@ -95,7 +95,7 @@ func (p *planInput) readDeletions(ctx context.Context) ([]undo.MissingContent, e
 	if err := p.readContainers(ctx); err != nil {
 		return nil, err
 	}
-	needs := undo.PastNeeds(&p.objects, p.scope)
+	needs := undo.PastNeeds(&p.Objects, p.Scope)
 	isRead := map[undo.Area]bool{}
 	if err := p.readContents(ctx, needs.Contents, isRead); err != nil {
 		return nil, err
@@ -105,11 +105,11 @@ func (p *planInput) readDeletions(ctx context.Context) ([]undo.MissingContent, e
 			return nil, err
 		}
 	}
-	needs = undo.PastNeeds(&p.objects, p.scope)
+	needs = undo.PastNeeds(&p.Objects, p.Scope)
 	if err := p.readContainers(ctx); err != nil {
 		return nil, err
 	}
-	if needs.Volumes && !p.scope.Manifests {
+	if needs.Volumes && !p.Scope.Manifests {
 		return needs.Missing, p.readNeeded(ctx, p.facts(undo.PVs))
 	}
 	return needs.Missing, nil
@@ -117,10 +117,10 @@ func (p *planInput) readDeletions(ctx context.Context) ([]undo.MissingContent, e
 
 // readDeletedDependents reads the deleted dependents, in an area, of the objects read so far. A dependent may be a
 // namespace or a CRD, whose objects have no reference to it, and may have dependents of their own.
-func (p *planInput) readDeletedDependents(ctx context.Context, area undo.Area, isRead map[undo.Area]bool) error {
+func (p *Input) readDeletedDependents(ctx context.Context, area undo.Area, isRead map[undo.Area]bool) error {
 	results, err := p.searchArea(ctx, area)
 	if errors.Is(err, rpctypes.ErrPermissionDenied) {
-		p.notes = append(p.notes, fmt.Sprintf("can't search for deleted dependents: %v", err))
+		p.Remarks = append(p.Remarks, fmt.Sprintf("can't search for deleted dependents: %v", err))
 		return nil
 	} else if err != nil {
 		return err
@@ -130,7 +130,7 @@ func (p *planInput) readDeletedDependents(ctx context.Context, area undo.Area, i
 			return err
 		}
 		areas := len(isRead)
-		err := p.readContents(ctx, undo.PastNeeds(&p.objects, p.scope).Contents, isRead)
+		err := p.readContents(ctx, undo.PastNeeds(&p.Objects, p.Scope).Contents, isRead)
 		if err != nil || len(isRead) == areas {
 			return err
 		}
@@ -138,7 +138,7 @@ func (p *planInput) readDeletedDependents(ctx context.Context, area undo.Area, i
 }
 
 // readContents reads all deletions in those of some areas that were not read before.
-func (p *planInput) readContents(ctx context.Context, areas []undo.Area, isRead map[undo.Area]bool) error {
+func (p *Input) readContents(ctx context.Context, areas []undo.Area, isRead map[undo.Area]bool) error {
 	for _, area := range areas {
 		if isRead[area] {
 			continue
@@ -159,17 +159,17 @@ func (p *planInput) readContents(ctx context.Context, areas []undo.Area, isRead 
 }
 
 // readArguments reads the deletions that the arguments of undelete cover.
-func (p *planInput) readArguments(ctx context.Context) error {
-	if p.scope.IsWide() {
+func (p *Input) readArguments(ctx context.Context) error {
+	if p.Scope.IsWide() {
 		p.WarnOfClosed(p.Namespace)
-		results, err := p.searchNamespace(ctx, p.Namespace, p.since)
+		results, err := p.searchNamespace(ctx, p.Namespace, p.Since)
 		if err != nil {
 			return err
 		}
 		return p.fetchAll(ctx, results...)
 	}
-	for _, r := range p.references {
-		since := p.since
+	for _, r := range p.Arguments {
+		since := p.Since
 		if r.Name == "" {
 			since = p.sinceForTypes()
 		}
@@ -181,7 +181,7 @@ func (p *planInput) readArguments(ctx context.Context) error {
 			return err
 		}
 		// An object may have been deleted before the history began.
-		mayBeOlder := r.Name != "" && !p.scope.HasPoint && !p.From.IsBackup()
+		mayBeOlder := r.Name != "" && !p.Scope.HasPoint && !p.From.IsBackup()
 		if mayBeOlder && len(res.histories) == 0 && !res.covered() {
 			p.gaps = append(p.gaps, res)
 		}
@@ -190,21 +190,21 @@ func (p *planInput) readArguments(ctx context.Context) error {
 }
 
 // sinceForTypes leaves out the few old deletions that a snapshot happens to have.
-func (p *planInput) sinceForTypes() versions.Moment {
-	if !p.scope.HasPoint && p.From.IsBackup() && !p.From.HasWALArchive {
+func (p *Input) sinceForTypes() versions.Moment {
+	if !p.Scope.HasPoint && p.From.IsBackup() && !p.From.HasWALArchive {
 		return versions.Newest
 	}
-	return p.since
+	return p.Since
 }
 
 // readContainers reads the deletions of the namespaces and the CRDs that the deleted objects were in.
-func (p *planInput) readContainers(ctx context.Context) error {
-	if !undo.PastNeeds(&p.objects, p.scope).Containers {
+func (p *Input) readContainers(ctx context.Context) error {
+	if !undo.PastNeeds(&p.Objects, p.Scope).Containers {
 		return nil
 	}
 	namespaces := map[string]bool{}
 	crds := map[string]bool{}
-	for _, h := range p.objects.Histories {
+	for _, h := range p.Objects.Histories {
 		if h.Object.Namespace != "" {
 			namespaces[h.Object.Namespace] = true
 		}
@@ -229,7 +229,7 @@ func (p *planInput) readContainers(ctx context.Context) error {
 
 // readNeeded reads the deletions of namespaces, CRDs or PVs that other objects need. A gap is no loss here: an object
 // is deleted before its namespace and its CRD, and none of these resources is ever crowded.
-func (p *planInput) readNeeded(ctx context.Context, s versions.Selection) error {
+func (p *Input) readNeeded(ctx context.Context, s versions.Selection) error {
 	res, err := p.search(ctx, s, p.sinceForTypes())
 	if err != nil {
 		return err
@@ -238,10 +238,10 @@ func (p *planInput) readNeeded(ctx context.Context, s versions.Selection) error 
 }
 
 // searchArea finds the deletions in an area.
-func (p *planInput) searchArea(ctx context.Context, area undo.Area) ([]*queryResult, error) {
-	since := p.since
+func (p *Input) searchArea(ctx context.Context, area undo.Area) ([]*queryResult, error) {
+	since := p.Since
 	switch {
-	case p.scope.HasPoint:
+	case p.Scope.HasPoint:
 	case area.After >= p.newest:
 		since = versions.Newest
 	default:
@@ -258,7 +258,7 @@ func (p *planInput) searchArea(ctx context.Context, area undo.Area) ([]*queryRes
 }
 
 // searchNamespace finds the deletions in a namespace after a point in time. An empty name stands for all namespaces.
-func (p *planInput) searchNamespace(ctx context.Context, name string, since versions.Moment) (results []*queryResult, _ error) {
+func (p *Input) searchNamespace(ctx context.Context, name string, since versions.Moment) (results []*queryResult, _ error) {
 	resources, err := p.Resources(ctx, since)
 	if err != nil {
 		return nil, err
@@ -281,17 +281,17 @@ func (p *planInput) searchNamespace(ctx context.Context, name string, since vers
 }
 
 // searchCounting is search for a selection in which a gap of the history counts.
-func (p *planInput) searchCounting(ctx context.Context, s versions.Selection, since versions.Moment) (*queryResult, error) {
+func (p *Input) searchCounting(ctx context.Context, s versions.Selection, since versions.Moment) (*queryResult, error) {
 	res, err := p.search(ctx, s, since)
 	if err != nil {
 		return nil, err
 	}
 	isUnbounded := since == versions.Moment{}
 	switch {
-	case res.lacksCrowded() && !p.scope.Needs(s.Resource.Group, s.Resource.Plural): // no backup is read for it
-		p.short[res.resource()] = res.Period
+	case res.lacksCrowded() && !p.Scope.Needs(s.Resource.Group, s.Resource.Plural): // no backup is read for it
+		p.Short[res.resource()] = res.Period
 	case res.lacksCrowded() && isUnbounded && s.Name == "":
-		p.short[res.resource()] = res.Period
+		p.Short[res.resource()] = res.Period
 		p.isUnbounded = true
 	case !isUnbounded && !res.covered() && !res.filled.precedes(since):
 		p.gaps = append(p.gaps, res)
@@ -302,15 +302,15 @@ func (p *planInput) searchCounting(ctx context.Context, s versions.Selection, si
 
 // checkGaps refuses a search that the history does not cover. If backups were asked, too, there is nothing more to try:
 // what was found comes back, and the error is incomplete. The gaps of crowded resources are left to checkCrowded.
-func (p *planInput) checkGaps() (incomplete, err error) {
+func (p *Input) checkGaps() (incomplete, err error) {
 	var widest *queryResult
 	for _, res := range p.gaps {
 		switch {
 		case res.lacksCrowded():
-			p.short[res.resource()] = res.Period
+			p.Short[res.resource()] = res.Period
 		case res.since == versions.Moment{}: // nothing says that the object has ever existed
 		case res.Shorter && res.Name == "":
-			p.short[res.resource()] = res.Period
+			p.Short[res.resource()] = res.Period
 		case widest == nil || res.Named > widest.Named:
 			widest = res
 		}
@@ -318,10 +318,10 @@ func (p *planInput) checkGaps() (incomplete, err error) {
 	switch {
 	case widest == nil:
 		return nil, nil
-	case p.objects.Backups.Asked:
+	case p.Objects.Backups.Asked:
 		return fmt.Errorf("some deleted objects may not have been found, because the history only begins at revision %d and no backup is "+
 			"older than the deletion that you are undoing", widest.Named), nil
 	}
 	return nil, fmt.Errorf("some deleted objects would not be found, because the history only begins at revision %d. "+
-		"Pass --since rev:%[1]d to restore only what was deleted after that revision, or %s", widest.Named, p.objects.Backups.Advice())
+		"Pass --since rev:%[1]d to restore only what was deleted after that revision, or %s", widest.Named, p.Objects.Backups.Advice())
 }

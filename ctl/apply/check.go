@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package apply
 
 import (
 	"context"
@@ -21,8 +21,8 @@ import (
 // create the namespace, or the server of a webhook. A refusal that they may fix is no failure yet. Such a change is
 // checked again when they are done, and still before the first of its stage is written.
 
-// dryRunStep is the dry run of a step, on a copy of it.
-type dryRunStep struct {
+// DryRunStep is the dry run of a step, on a copy of it.
+type DryRunStep struct {
 	undo.Step
 	step *undo.Step
 	// needsRecheck says that earlier steps may fix the cause of the refusal.
@@ -31,11 +31,11 @@ type dryRunStep struct {
 	isAltered bool
 }
 
-// check lets kube-apiserver check the open steps, and fails those that it will refuse.
-func (a *applier) check(ctx context.Context, plan *undo.Plan) []*dryRunStep {
+// Check lets kube-apiserver check the open steps, and fails those that it will refuse.
+func (a *Applier) Check(ctx context.Context, plan *undo.Plan) []*DryRunStep {
 	steps := plan.Open()
 	earlier := preparationOf(steps)
-	dryRuns := a.dryRun(ctx, plan, steps, func(d *dryRunStep, err error) error {
+	dryRuns := a.dryRun(ctx, plan, steps, func(d *DryRunStep, err error) error {
 		if !earlier.mayFix(d.step, err) {
 			return err
 		}
@@ -56,7 +56,7 @@ func (a *applier) check(ctx context.Context, plan *undo.Plan) []*dryRunStep {
 const cacheDelay = 5 * time.Second
 
 // checkAgain checks the changes whose dry runs depended on earlier steps. These are done, so a refusal is final.
-func (a *applier) checkAgain(ctx context.Context, plan *undo.Plan, dryRuns []*dryRunStep) {
+func (a *Applier) checkAgain(ctx context.Context, plan *undo.Plan, dryRuns []*DryRunStep) {
 	var steps []*undo.Step
 	for _, d := range dryRuns {
 		if d.needsRecheck && d.Action != undo.Create && d.step.IsOpen() {
@@ -67,7 +67,7 @@ func (a *applier) checkAgain(ctx context.Context, plan *undo.Plan, dryRuns []*dr
 		return
 	}
 	began := time.Now()
-	a.dryRun(ctx, plan, steps, func(_ *dryRunStep, err error) error {
+	a.dryRun(ctx, plan, steps, func(_ *DryRunStep, err error) error {
 		if time.Since(began) < cacheDelay {
 			return temporary{err}
 		}
@@ -76,13 +76,13 @@ func (a *applier) checkAgain(ctx context.Context, plan *undo.Plan, dryRuns []*dr
 }
 
 // dryRun tries some steps. filter gets each error, and returns the one that counts.
-func (a *applier) dryRun(ctx context.Context, plan *undo.Plan, steps []*undo.Step, filter func(*dryRunStep, error) error) []*dryRunStep {
-	dry := &applier{Client: a.ForDryRun(), env: a.env, scope: a.scope, objects: a.objects, wait: a.wait, newer: a.newer, changedCRDs: a.changedCRDs}
+func (a *Applier) dryRun(ctx context.Context, plan *undo.Plan, steps []*undo.Step, filter func(*DryRunStep, error) error) []*DryRunStep {
+	dry := &Applier{Client: a.ForDryRun(), env: a.env, scope: a.scope, objects: a.objects, wait: a.wait, newer: a.newer, changedCRDs: a.changedCRDs}
 	creator := newCreator(dry, plan)
-	dryRuns := make([]*dryRunStep, len(steps))
+	dryRuns := make([]*DryRunStep, len(steps))
 	tasks := make([]task, len(steps))
 	for i, s := range steps {
-		d := &dryRunStep{Step: *s, step: s}
+		d := &DryRunStep{Step: *s, step: s}
 		dryRuns[i] = d
 		tasks[i] = task{&d.Step, func(ctx context.Context) error {
 			write := dry.change
@@ -172,3 +172,10 @@ func (p *preparation) mayFix(s *undo.Step, refusal error) bool {
 }
 
 func isNoPartOfName(r rune) bool { return strings.ContainsRune(` "'/,()[]`, r) }
+
+// Adopt gives the steps the outcomes of their dry runs, for a command that writes nothing.
+func Adopt(dryRuns []*DryRunStep) {
+	for _, d := range dryRuns {
+		d.step.Outcome = d.Outcome
+	}
+}

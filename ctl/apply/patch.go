@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package apply
 
 import (
 	"context"
@@ -23,7 +23,7 @@ import (
 const reverter = "keelsonctl-revert"
 
 // change patches or deletes the object of a step.
-func (a *applier) change(ctx context.Context, s *undo.Step) error {
+func (a *Applier) change(ctx context.Context, s *undo.Step) error {
 	now, err := s.Now()
 	if err != nil {
 		return err
@@ -43,7 +43,7 @@ func (a *applier) change(ctx context.Context, s *undo.Step) error {
 	return err
 }
 
-func (a *applier) prune(ctx context.Context, r kube.Resource, o *unstructured.Unstructured) error {
+func (a *Applier) prune(ctx context.Context, r kube.Resource, o *unstructured.Unstructured) error {
 	switch err := a.Delete(ctx, r, o); {
 	case apierrors.IsConflict(err):
 		return errors.New("the object was not deleted, because another object with the same name has replaced it")
@@ -54,7 +54,7 @@ func (a *applier) prune(ctx context.Context, r kube.Resource, o *unstructured.Un
 	}
 }
 
-func (a *applier) revert(ctx context.Context, r kube.Resource, s *undo.Step, now *unstructured.Unstructured) error {
+func (a *Applier) revert(ctx context.Context, r kube.Resource, s *undo.Step, now *unstructured.Unstructured) error {
 	wanted, err := s.Wanted()
 	if err != nil {
 		return err
@@ -83,7 +83,7 @@ func (a *applier) revert(ctx context.Context, r kube.Resource, s *undo.Step, now
 
 // renewOwners gives the references that come back the UIDs that their owners have by now. Those to the owners that the
 // plan creates are left to referToOwners, because a Secret must be right before its owner is back.
-func (a *applier) renewOwners(ctx context.Context, s *undo.Step, now, wanted *unstructured.Unstructured) error {
+func (a *Applier) renewOwners(ctx context.Context, s *undo.Step, now, wanted *unstructured.Unstructured) error {
 	var kept, back []metav1.OwnerReference
 	for _, ref := range wanted.GetOwnerReferences() {
 		if undo.HasOwner(now, ref) {
@@ -95,19 +95,19 @@ func (a *applier) renewOwners(ctx context.Context, s *undo.Step, now, wanted *un
 	if len(kept) == len(wanted.GetOwnerReferences()) {
 		return nil
 	}
-	back, err := existingOwners(ctx, a, s.Object.Namespace, back, &s.Outcome)
+	back, err := ExistingOwners(ctx, a, s.Object.Namespace, back, &s.Outcome)
 	wanted.SetOwnerReferences(append(kept, back...))
 	return err
 }
 
 // referToOwners gives a reverted object its references to the owners that the plan has created.
-func (a *applier) referToOwners(ctx context.Context, s *undo.Step) error {
+func (a *Applier) referToOwners(ctx context.Context, s *undo.Step) error {
 	wanted, err := s.Wanted()
 	if err != nil {
 		return err
 	}
 	back := slices.DeleteFunc(wanted.GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return s.Owners[ref.UID] == nil })
-	if back, err = existingOwners(ctx, a, s.Object.Namespace, back, &s.Outcome); err != nil || len(back) == 0 {
+	if back, err = ExistingOwners(ctx, a, s.Object.Namespace, back, &s.Outcome); err != nil || len(back) == 0 {
 		return err
 	}
 	r, err := a.resourceOf(ctx, s, wanted)
@@ -125,7 +125,7 @@ func (a *applier) referToOwners(ctx context.Context, s *undo.Step) error {
 }
 
 // send makes the first of two objects into the second.
-func (a *applier) send(ctx context.Context, r kube.Resource, s *undo.Step, both [2]*unstructured.Unstructured) (*unstructured.Unstructured, error) {
+func (a *Applier) send(ctx context.Context, r kube.Resource, s *undo.Step, both [2]*unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	old, err := s.Old()
 	if err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ func (a *applier) send(ctx context.Context, r kube.Resource, s *undo.Step, both 
 
 // rebase returns both sides of the change of an object that was written after the store was read, as by a controller
 // that reports its status. A write to one of the fields that go back is not overwritten.
-func rebase(ctx context.Context, cluster *applier, r kube.Resource, both [2]*unstructured.Unstructured) ([2]*unstructured.Unstructured, error) {
+func rebase(ctx context.Context, cluster *Applier, r kube.Resource, both [2]*unstructured.Unstructured) ([2]*unstructured.Unstructured, error) {
 	live, err := cluster.Get(ctx, r, both[0].GetNamespace(), both[0].GetName())
 	if err != nil {
 		return both, err
@@ -168,7 +168,7 @@ func rebase(ctx context.Context, cluster *applier, r kube.Resource, both [2]*uns
 }
 
 // giveBack gives the fields back to the managers that had applied them, such as Helm.
-func (a *applier) giveBack(ctx context.Context, r kube.Resource, s *undo.Step, live *unstructured.Unstructured) error {
+func (a *Applier) giveBack(ctx context.Context, r kube.Resource, s *undo.Step, live *unstructured.Unstructured) error {
 	old, err := s.Old()
 	if err != nil || a.DryRun() {
 		return err

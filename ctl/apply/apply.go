@@ -1,10 +1,9 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package apply
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,9 +14,7 @@ import (
 	"github.com/jonboulle/clockwork"
 	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"keelson.io/keelson/ctl/cli"
@@ -33,9 +30,9 @@ const inFlight = 16
 // conflicts is the pace of a write that a controller's write has overtaken.
 var conflicts = wait.Backoff{Steps: 8, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.5}
 
-// adviseOnRights is the advice if RBAC refuses a request. The mistake may have deleted the binding of the
+// AdviseOnRights is the advice if RBAC refuses a request. The mistake may have deleted the binding of the
 // administrators.
-func adviseOnRights(scope *undo.Scope) string {
+func AdviseOnRights(scope *undo.Scope) string {
 	if scope.IsConfined {
 		return "Ask an administrator"
 	}
@@ -43,49 +40,8 @@ func adviseOnRights(scope *undo.Scope) string {
 		"plane node, which bypasses RBAC"
 }
 
-// connect reaches the cluster, and refuses one that does not run on this store. Operators have many contexts.
-func (o *options) connect(ctx context.Context, p *planInput) (*applier, error) {
-	r := p.Reader
-	client, err := o.kube.Connect(r.Warn)
-	if err != nil {
-		return nil, err
-	}
-	name := cmp.Or(p.confinedTo(), metav1.NamespaceSystem)
-	namespace, err := client.Find(ctx, schema.GroupVersionKind{Version: "v1", Kind: "Namespace"}, "", name)
-	isForbidden := apierrors.IsForbidden(err)
-	if err != nil && !isForbidden {
-		return nil, err
-	}
-	if !o.otherCluster {
-		if isForbidden {
-			return nil, fmt.Errorf("can't read the namespace %s to check that the cluster runs on this store: %w. %s. "+
-				"If you already have write permission for the objects, you can skip the check with --other-cluster",
-				name, err, adviseOnRights(&p.scope))
-		}
-		switch uid, err := clusterOf(ctx, r, name); {
-		case err != nil:
-			return nil, err
-		case uid == "":
-			return nil, fmt.Errorf("the store has no namespace %s, so keelsonctl can't check that the Kubernetes cluster at "+
-				"%s runs on this store. Check --prefix and that you are reading the right member or snapshot, "+
-				"or skip the check with --other-cluster", name, client.Server)
-		case uid != undo.Text(namespace, "metadata", "uid"):
-			return nil, fmt.Errorf("the Kubernetes cluster at %s does not run on this store (its namespace %s has a different "+
-				"UID). Select the right cluster with --context or --kubeconfig, or pass --other-cluster if this is intended", client.Server, name)
-		}
-	}
-	newer, err := client.Newer(ctx)
-	if newer {
-		r.Warn("kube-apiserver is newer than keelsonctl, so the newest fields of built-in objects are not restored. Upgrade keelsonctl")
-	}
-	return &applier{
-		Client: client, env: r.Env, scope: &p.scope, objects: &p.objects, wait: o.wait, newer: newer,
-		readsOwnStore: r.From.Runs() && !o.otherCluster, changedCRDs: map[string]bool{},
-	}, err
-}
-
-// applier runs the writes of a command.
-type applier struct {
+// Applier runs the writes of a command.
+type Applier struct {
 	*kube.Client
 	env   *cli.Env
 	scope *undo.Scope
@@ -104,6 +60,26 @@ type applier struct {
 	advanced time.Time // when a task last succeeded
 	// altered has the fields that kube-apiserver has stored differently.
 	altered map[*undo.Step]fields.Set
+}
+
+// Options say how an Applier writes.
+type Options struct {
+	Scope   *undo.Scope
+	Objects *undo.Objects
+	// Wait is the flag --wait.
+	Wait time.Duration
+	// ReadsOwnStore says that the source has the present of this cluster.
+	ReadsOwnStore bool
+	// Newer says that the server's objects may have fields that the decoded versions lack.
+	Newer bool
+}
+
+// New returns an Applier that shows its progress in env.
+func New(client *kube.Client, env *cli.Env, o Options) *Applier {
+	return &Applier{
+		Client: client, env: env, scope: o.Scope, objects: o.Objects, wait: o.Wait, newer: o.Newer,
+		readsOwnStore: o.ReadsOwnStore, changedCRDs: map[string]bool{},
+	}
 }
 
 // task is the work on one object.
@@ -129,13 +105,13 @@ var errAgain = temporary{errors.New("another client keeps changing the object")}
 
 // resourceOf returns the resource of an object. kube-apiserver loads a changed CRD with a delay, and would drop the
 // fields that only this one has. So writes to its objects are strict, and awaitSchema has them repeated.
-func (a *applier) resourceOf(ctx context.Context, s *undo.Step, o *unstructured.Unstructured) (kube.Resource, error) {
+func (a *Applier) resourceOf(ctx context.Context, s *undo.Step, o *unstructured.Unstructured) (kube.Resource, error) {
 	r, err := a.Resource(ctx, o.GroupVersionKind())
 	r.Strict = s.Strict || a.changedCRDs[s.Resource()]
 	return r, err
 }
 
-func (a *applier) awaitSchema(s *undo.Step, err error) error {
+func (a *Applier) awaitSchema(s *undo.Step, err error) error {
 	if a.changedCRDs[s.Resource()] && kube.IsUnknownField(err) {
 		return temporary{fmt.Errorf("kube-apiserver still uses the CRD's schema from before the revert: %w", err)}
 	}
@@ -143,18 +119,18 @@ func (a *applier) awaitSchema(s *undo.Step, err error) error {
 }
 
 // begin begins the report of progress.
-func (a *applier) begin(title string, objects int) {
+func (a *Applier) begin(title string, objects int) {
 	a.progress = a.env.NewCount(title, int64(objects))
 	a.advanced = time.Now()
 	a.altered = map[*undo.Step]fields.Set{}
 }
 
 // end ends it.
-func (a *applier) end() { a.progress.Finish() }
+func (a *Applier) end() { a.progress.Finish() }
 
 // try runs tasks at the same time. It repeats those whose errors are transient, until none has succeeded for the time
 // of --wait, and returns them.
-func (a *applier) try(ctx context.Context, tasks []task) []task {
+func (a *Applier) try(ctx context.Context, tasks []task) []task {
 	for delay := 50 * time.Millisecond; ; delay = min(2*delay, 2*time.Second) {
 		tasks = a.round(ctx, tasks, false)
 		if len(tasks) == 0 || time.Since(a.advanced) > a.wait || pause(ctx, delay) != nil {
@@ -164,11 +140,11 @@ func (a *applier) try(ctx context.Context, tasks []task) []task {
 }
 
 // finish is try for the last time.
-func (a *applier) finish(ctx context.Context, tasks []task) {
+func (a *Applier) finish(ctx context.Context, tasks []task) {
 	a.round(ctx, a.try(ctx, tasks), true)
 }
 
-func (a *applier) round(ctx context.Context, tasks []task, last bool) (again []task) {
+func (a *Applier) round(ctx context.Context, tasks []task, last bool) (again []task) {
 	var group errgroup.Group
 	group.SetLimit(inFlight)
 	for _, t := range tasks {
@@ -206,12 +182,12 @@ func isTransient(err error) bool {
 }
 
 // explain returns an error as the reason in a report.
-func (a *applier) explain(err error) string {
+func (a *Applier) explain(err error) string {
 	if apierrors.IsInvalid(err) {
 		return "kube-apiserver rejects it: " + err.Error()
 	}
 	if isRefusedByRBAC(err) {
-		return oneLine(err) + ". " + adviseOnRights(a.scope)
+		return oneLine(err) + ". " + AdviseOnRights(a.scope)
 	}
 	if strings.Contains(err.Error(), "failed calling webhook") {
 		return err.Error() + ". Fix or revert the server of this webhook first"

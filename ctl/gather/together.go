@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package gather
 
 import (
 	"cmp"
@@ -109,10 +109,10 @@ func (n *incident) has(deletion versions.Version, o *metav1.PartialObjectMetadat
 	return isNear && nature.IsDeployed(o)
 }
 
-// hintOnOthers returns a line about the objects that were deleted together with the planned ones, and have no step. It
+// HintOnOthers returns a line about the objects that were deleted together with the planned ones, and have no step. It
 // is empty if there are no such objects, or if the history can't be read: the command goes on without the hint.
-func (p *planInput) hintOnOthers(ctx context.Context, steps, planned []*undo.Step) string {
-	if p.scope.IsWide() && p.scope.Namespace == "" {
+func (p *Input) HintOnOthers(ctx context.Context, steps, planned []*undo.Step) string {
+	if p.Scope.IsWide() && p.Scope.Namespace == "" {
 		return ""
 	}
 	n := incidentOf(planned)
@@ -120,7 +120,7 @@ func (p *planInput) hintOnOthers(ctx context.Context, steps, planned []*undo.Ste
 		return ""
 	}
 	q := versions.Query{
-		Selection: versions.Selection{Prefix: p.Prefix, Namespace: p.confinedTo(), Except: records()}, Changed: true, Withheld: true,
+		Selection: versions.Selection{Prefix: p.Prefix, Namespace: p.ConfinedTo(), Except: Records()}, Changed: true, Withheld: true,
 		Since: versions.Moment{Time: n.first.Add(-nearRelated)}, Until: versions.Moment{Time: n.last.Add(nearRelated)},
 	}
 	if p.From.Kind != source.Service { // which always reaches the present
@@ -148,16 +148,16 @@ func (p *planInput) hintOnOthers(ctx context.Context, steps, planned []*undo.Ste
 	if err != nil {
 		return ""
 	}
-	return n.describe(&p.scope, leftOut(), slices.DeleteFunc(others, func(o *other) bool {
-		lacksLabels := p.scope.Labels != nil && o.last != nil && !p.scope.Labels.Matches(labels.Set(o.last.Labels))
+	return n.describe(&p.Scope, leftOut(), slices.DeleteFunc(others, func(o *other) bool {
+		lacksLabels := p.Scope.Labels != nil && o.last != nil && !p.Scope.Labels.Matches(labels.Set(o.last.Labels))
 		isAfterUntil := n.until != 0 && o.began > n.until
 		isYounger := o.created >= n.began
 		return o.isSkipped || lacksLabels || isAfterUntil || isYounger || !n.has(o.Version, o.last)
 	}))
 }
 
-// records returns the resources that record the world, such as Events and Leases. They have most writes of a cluster.
-func records() []registry.Resource {
+// Records returns the resources that record the world, such as Events and Leases. They have most writes of a cluster.
+func Records() []registry.Resource {
 	return slices.DeleteFunc(registry.Builtins(), func(r registry.Resource) bool { return nature.OfResource(r.Group, r.Plural) != nature.Record })
 }
 
@@ -172,13 +172,13 @@ type other struct {
 
 // deletionsNear returns the last deletion of each key in the period of a query. A hint never names an object that was
 // deleted before the incident's last object was created.
-func (p *planInput) deletionsNear(ctx context.Context, q versions.Query, n *incident) (map[string]versions.Version, error) {
+func (p *Input) deletionsNear(ctx context.Context, q versions.Query, n *incident) (map[string]versions.Version, error) {
 	deletions := map[string]versions.Version{}
 	q.Detail = versions.NoValue
 	q.OnlyDeletions = true
 	_, err := p.Source.Read(ctx, q, func(v versions.Version) error {
 		isLater := v.Revision > max(n.created, deletions[v.Key].Revision)
-		if v.Deleted && isLater && !v.Earlier && !p.scope.Excludes(undo.NewKeyHistory(v.Key, v.Object)) {
+		if v.Deleted && isLater && !v.Earlier && !p.Scope.Excludes(undo.NewKeyHistory(v.Key, v.Object)) {
 			deletions[v.Key] = v
 		}
 		return nil
@@ -189,7 +189,7 @@ func (p *planInput) deletionsNear(ctx context.Context, q versions.Query, n *inci
 
 // dropIrrelevant removes the deletions of objects that had a controller, because a busy cluster deletes Pods all the
 // time. It also removes those of objects that exist again, which a compacted deletion does not tell.
-func (p *planInput) dropIrrelevant(ctx context.Context, q versions.Query, deletions map[string]versions.Version) error {
+func (p *Input) dropIrrelevant(ctx context.Context, q versions.Query, deletions map[string]versions.Version) error {
 	q.Keys = slices.Sorted(maps.Keys(deletions))
 	q.Detail = versions.Links
 	_, err := p.Source.Read(ctx, q, func(v versions.Version) error {
@@ -205,7 +205,7 @@ func (p *planInput) dropIrrelevant(ctx context.Context, q versions.Query, deleti
 }
 
 // readOthers reads the last version of each deleted object, and the revision at which Kubernetes or Helm marked it.
-func (p *planInput) readOthers(ctx context.Context, q versions.Query, deletions map[string]versions.Version) ([]*other, error) {
+func (p *Input) readOthers(ctx context.Context, q versions.Query, deletions map[string]versions.Version) ([]*other, error) {
 	others := map[string]*other{}
 	for key, v := range deletions {
 		others[key] = &other{Version: v, began: v.Revision}

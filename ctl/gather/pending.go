@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package gather
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"keelson.io/keelson/ctl/history"
+	"keelson.io/keelson/ctl/kube"
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/registry/object/manifest"
@@ -23,7 +24,7 @@ import (
 // This file reads the deletions that have begun and not ended.
 
 // askForPending adds those of some objects that the cluster is still deleting. Their steps report any other error.
-func (p *planInput) askForPending(ctx context.Context, cluster *applier, histories []*undo.KeyHistory) error {
+func (p *Input) askForPending(ctx context.Context, cluster *kube.Client, histories []*undo.KeyHistory) error {
 	var group errgroup.Group
 	group.SetLimit(inFlight)
 	values := make([][]byte, len(histories))
@@ -48,7 +49,7 @@ func (p *planInput) askForPending(ctx context.Context, cluster *applier, histori
 			continue
 		}
 		now := versions.Version{Key: h.Key, Object: h.Object, Revision: h.Last().Revision + 1, Value: values[i]}
-		if _, err := p.addTo(p.objects.Related, now, nil); err != nil {
+		if _, err := p.addTo(p.Objects.Related, now, nil); err != nil {
 			return err
 		}
 	}
@@ -57,19 +58,19 @@ func (p *planInput) askForPending(ctx context.Context, cluster *applier, histori
 
 // readPending reads the pending deletions that matter: those since an incident, which may be nil, and those that hold
 // up a namespace or a CRD. It also reads what their objects own.
-func (p *planInput) readPending(ctx context.Context, incident *undo.Version) error {
+func (p *Input) readPending(ctx context.Context, incident *undo.Version) error {
 	if incident != nil {
 		if err := p.readPendingSince(ctx, incident); err != nil {
 			return err
 		}
 	}
-	for _, h := range p.objects.Histories {
+	for _, h := range p.Objects.Histories {
 		var err error
 		switch {
 		case !h.IsPending():
 		case h.Is(undo.Namespaces):
 			err = p.readPendingInNamespace(ctx, h.Object.Name)
-		case h.Is(undo.CRDs) && !p.scope.IsConfined: // whose plan can't restore the CRD anyway
+		case h.Is(undo.CRDs) && !p.Scope.IsConfined: // whose plan can't restore the CRD anyway
 			err = p.readPendingOf(ctx, p.objectsOfCRD(h.Object.Name), versions.Newest)
 		}
 		if err != nil {
@@ -81,12 +82,12 @@ func (p *planInput) readPending(ctx context.Context, incident *undo.Version) err
 
 // readPendingOf reads those of the selected objects whose deletions have been pending since a point in time, or all
 // that are pending if that is the newest revision.
-func (p *planInput) readPendingOf(ctx context.Context, s versions.Selection, since versions.Moment) error {
+func (p *Input) readPendingOf(ctx context.Context, s versions.Selection, since versions.Moment) error {
 	q := versions.Query{Selection: s, Since: since, Changed: since != versions.Newest, OnlyPending: true}
 	return p.readChosen(ctx, q, func(l *links) bool { return l.isPending })
 }
 
-func (p *planInput) readPendingInNamespace(ctx context.Context, namespace string) error {
+func (p *Input) readPendingInNamespace(ctx context.Context, namespace string) error {
 	s, err := p.allIn(ctx, namespace)
 	if err != nil {
 		return err
@@ -95,7 +96,7 @@ func (p *planInput) readPendingInNamespace(ctx context.Context, namespace string
 }
 
 // readPendingSince reads the custom resources, namespaces and CRDs whose deletions have begun since an incident.
-func (p *planInput) readPendingSince(ctx context.Context, incident *undo.Version) error {
+func (p *Input) readPendingSince(ctx context.Context, incident *undo.Version) error {
 	since := versions.Moment{Revision: max(incident.Revision-1, 1)}
 	if incident.Seconds > 0 {
 		since = versions.Moment{Time: time.Unix(incident.Seconds, 0).Add(-undo.Nearby)}
@@ -104,7 +105,7 @@ func (p *planInput) readPendingSince(ctx context.Context, incident *undo.Version
 	if err != nil {
 		return err
 	}
-	s := versions.Selection{Prefix: p.Prefix, Namespace: p.confinedTo(), Group: slices.DeleteFunc(resources, func(r registry.Resource) bool {
+	s := versions.Selection{Prefix: p.Prefix, Namespace: p.ConfinedTo(), Group: slices.DeleteFunc(resources, func(r registry.Resource) bool {
 		isContainer := r == manifest.Namespaces.Resource || r == manifest.Definitions.Resource
 		return !isContainer && nature.OfResource(r.Group, r.Plural) != nature.Custom
 	})}
@@ -112,7 +113,7 @@ func (p *planInput) readPendingSince(ctx context.Context, incident *undo.Version
 }
 
 // allIn selects the present objects of a namespace, or of all, apart from Events and Leases.
-func (p *planInput) allIn(ctx context.Context, namespace string) (versions.Selection, error) {
+func (p *Input) allIn(ctx context.Context, namespace string) (versions.Selection, error) {
 	resources, err := p.Resources(ctx, versions.Newest)
 	resources = slices.DeleteFunc(resources, func(r registry.Resource) bool {
 		return history.IsEventOrLease(r.Plural) || (namespace != "" && !r.Namespaced)
@@ -121,19 +122,19 @@ func (p *planInput) allIn(ctx context.Context, namespace string) (versions.Selec
 }
 
 // ownSource is the source without the backups that revert has joined to it.
-func (p *planInput) ownSource() versions.Source {
+func (p *Input) ownSource() versions.Source {
 	if joined, ok := p.Source.(*extendedSource); ok {
 		return joined.Source
 	}
 	return p.Source
 }
 
-func (p *planInput) readDependents(ctx context.Context) error {
+func (p *Input) readDependents(ctx context.Context) error {
 	owners := map[types.UID]bool{}
 	namespaces := map[string]bool{}
-	for _, histories := range []map[string]*undo.KeyHistory{p.objects.Histories, p.objects.Related} {
+	for _, histories := range []map[string]*undo.KeyHistory{p.Objects.Histories, p.Objects.Related} {
 		for _, h := range histories {
-			if p.objects.WaitsForProgram(h) {
+			if p.Objects.WaitsForProgram(h) {
 				owners[h.Last().UID()] = true
 				namespaces[h.Object.Namespace] = true
 			}
@@ -156,3 +157,6 @@ func (p *planInput) readDependents(ctx context.Context) error {
 	}
 	return nil
 }
+
+// inFlight bounds the requests to kube-apiserver.
+const inFlight = 16

@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package apply
 
 import (
 	"bytes"
@@ -23,20 +23,20 @@ import (
 	"keelson.io/keelson/undo/fields"
 )
 
-// unfinished is the result of an object that exists, but lacks an owner or its field managers.
-const unfinished undo.Result = "unfinished"
+// Unfinished is the result of an object that exists, but lacks an owner or its field managers.
+const Unfinished undo.Result = "unfinished"
 
 // creator creates deleted objects through kube-apiserver.
 type creator struct {
-	*applier
+	*Applier
 	// wantedPVs are the PVs that should come back, by name.
 	wantedPVs map[string]bool
 	// failedOwners are the owners that could not be created. It is nil until every object has had its last try.
 	failedOwners map[*undo.Step]bool
 }
 
-func newCreator(a *applier, plan *undo.Plan) *creator {
-	c := &creator{applier: a, wantedPVs: map[string]bool{}}
+func newCreator(a *Applier, plan *undo.Plan) *creator {
+	c := &creator{Applier: a, wantedPVs: map[string]bool{}}
 	for _, s := range plan.Steps {
 		isWanted := s.IsOpen() || s.Result == undo.Failed
 		if s.Action == undo.Create && s.Is(undo.PVs) && isWanted {
@@ -52,9 +52,9 @@ func (c *creator) addOwners(ctx context.Context, all []*undo.Step) {
 	var tasks []task
 	for _, s := range all {
 		for _, owner := range s.Owners {
-			c.failedOwners[owner] = owner.Result == undo.Failed || isHalted(owner)
+			c.failedOwners[owner] = owner.Result == undo.Failed || IsHalted(owner)
 		}
-		if s.Result == unfinished {
+		if s.Result == Unfinished {
 			tasks = append(tasks, task{s, func(ctx context.Context) error { return c.create(ctx, s) }})
 		} else if s.Result == undo.Reverted && len(s.Owners) > 0 {
 			tasks = append(tasks, task{s, func(ctx context.Context) error { return c.referToOwners(ctx, s) }})
@@ -115,7 +115,7 @@ func (c *creator) createOrGet(ctx context.Context, s *undo.Step, r kube.Resource
 		return c.getCreated(ctx, s, r)
 	}
 	_, builtin := manifest.Find(s.Resource())
-	o, err := renew(ctx, c, old, !r.Status && !builtin)
+	o, err := Renew(ctx, c, old, !r.Status && !builtin)
 	if err != nil {
 		return nil, err
 	}
@@ -206,7 +206,7 @@ func isPlainDefaultAccount(account *unstructured.Unstructured) bool {
 func (c *creator) owners(ctx context.Context, s *undo.Step, old *unstructured.Unstructured) (refs []metav1.OwnerReference, more bool, err error) {
 	for _, ref := range old.GetOwnerReferences() {
 		var notes undo.Outcome
-		found, err := existingOwners(ctx, c, s.Object.Namespace, []metav1.OwnerReference{ref}, &notes)
+		found, err := ExistingOwners(ctx, c, s.Object.Namespace, []metav1.OwnerReference{ref}, &notes)
 		if err != nil {
 			return nil, false, err
 		}
@@ -229,7 +229,7 @@ func (c *creator) complete(ctx context.Context, s *undo.Step, r kube.Resource, o
 		return nil
 	}
 	refs, more, err := c.owners(ctx, s, old)
-	s.Result = unfinished
+	s.Result = Unfinished
 	if more && c.failedOwners != nil {
 		// It keeps the field manager of undelete, so that the next run adds the reference.
 		return errors.New("the object was created, but one of its owners could not be restored. " +

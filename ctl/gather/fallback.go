@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package gather
 
 import (
 	"bytes"
@@ -48,29 +48,30 @@ func (b *backup) origin() *undo.Backup {
 // fallback takes what the history lacks from backups. Their revisions are those of the store, so their versions simply
 // join the input of the plan.
 type fallback struct {
-	*planInput
+	*Input
 	location *string          // --fallback
 	backups  []source.Backup  // from the newest
 	system   versions.Version // as in systemAt
 	foreign  map[archive.ID]bool
 	broken   map[*backup]bool
 	tried    map[undo.MissingContent]int // how many backups were asked for it
+	ofMember func() (string, error)      // Request.Backups
 	partial  bool                        // --partial
 	unasked  bool                        // the member's settings may still name a backup location
 }
 
 // openFallback lists the backups in the location of --fallback. There are none without the flag.
-func openFallback(ctx context.Context, p *planInput, o *options) (*fallback, error) {
+func openFallback(ctx context.Context, p *Input, r *Request) (*fallback, error) {
 	f := &fallback{
-		planInput: p, location: &o.fallback, partial: o.partial,
+		Input: p, location: r.Fallback, partial: r.Partial, ofMember: r.Backups,
 		foreign: map[archive.ID]bool{}, broken: map[*backup]bool{}, tried: map[undo.MissingContent]int{},
 	}
-	if o.fallback == "" {
-		f.unasked = o.applies() && p.Backups != nil
+	if *r.Fallback == "" {
+		f.unasked = r.Cluster != nil && r.Backups != nil
 		return f, nil
 	}
-	if err := f.list(ctx, o.fallback); err != nil {
-		f.objects.Backups.Err = err
+	if err := f.list(ctx, *r.Fallback); err != nil {
+		f.Objects.Backups.Err = err
 		return nil, fmt.Errorf("can't use the backups of --fallback: %w", err)
 	}
 	return f, nil
@@ -84,15 +85,15 @@ func (f *fallback) list(ctx context.Context, location string) (err error) {
 		return err
 	}
 	*f.location = location
-	f.objects.Backups.Asked = true
+	f.Objects.Backups.Asked = true
 	return nil
 }
 
 // askSettings lists the backups of this machine's member. After an error, the plan decides whether it can do without.
 func (f *fallback) askSettings(ctx context.Context) {
 	f.unasked = false
-	f.wantedBackups = true
-	location, err := f.Backups()
+	f.WantedBackups = true
+	location, err := f.ofMember()
 	if err == nil && location != "" {
 		err = f.list(ctx, location)
 	}
@@ -100,7 +101,7 @@ func (f *fallback) askSettings(ctx context.Context) {
 		f.Warn(fmt.Sprintf("can't use the member's backups: %v", err))
 	}
 	if location != "" {
-		f.objects.Backups.Err = err
+		f.Objects.Backups.Err = err
 	}
 }
 
@@ -131,8 +132,8 @@ func uidOf(r *history.Reader, system versions.Version) (string, error) {
 	return string(o.UID), nil
 }
 
-// clusterOf returns the UID of a namespace that identifies the cluster, or "" if the source has none.
-func clusterOf(ctx context.Context, r *history.Reader, namespace string) (string, error) {
+// ClusterOf returns the UID of a namespace that identifies the cluster, or "" if the source has none.
+func ClusterOf(ctx context.Context, r *history.Reader, namespace string) (string, error) {
 	system, err := namespaceAt(ctx, r.Source, r.Prefix, namespace, versions.Newest)
 	if err != nil {
 		return "", err
@@ -189,7 +190,7 @@ type extendedSource struct {
 
 // extendSource joins the backups to the source, so that it goes back to a point in time.
 func (f *fallback) extendSource(at versions.Moment, writes bool) {
-	f.ForOlder = f.objects.Backups.Advice()
+	f.ForOlder = f.Objects.Backups.Advice()
 	_, isExtended := f.Source.(*extendedSource)
 	mayHaveBackups := f.unasked || f.backups != nil
 	if isExtended || !mayHaveBackups {
@@ -215,7 +216,7 @@ func (r *extendedSource) Read(ctx context.Context, q versions.Query, fn func(ver
 // earlier is that of source.Joined.
 func (r *extendedSource) earlier(ctx context.Context, q versions.Query, has versions.Period) (_ versions.Source, end versions.Moment, _ error) {
 	f := r.fallback
-	if has.Crowded != "" && q.Resource != nil && !f.scope.Needs(q.Resource.Group, q.Resource.Plural) {
+	if has.Crowded != "" && q.Resource != nil && !f.Scope.Needs(q.Resource.Group, q.Resource.Plural) {
 		return nil, end, nil
 	}
 	if f.unasked {
@@ -300,7 +301,7 @@ func (f *fallback) next(ctx context.Context, allMissing []undo.MissingContent, a
 		}
 		f.broken[b] = err != nil
 		if err != nil {
-			f.objects.Backups.Err = cmp.Or(f.objects.Backups.Err, err)
+			f.Objects.Backups.Err = cmp.Or(f.Objects.Backups.Err, err)
 			f.Warn(fmt.Sprintf("trying an older backup, because a newer one can't be read: %v", err))
 			continue
 		}
@@ -420,7 +421,7 @@ func assumeDeleted(h *undo.KeyHistory, begins, again int64) {
 
 // withDeletedCRDs adds the custom resources whose CRDs were deleted before the history began. Only the backups know
 // these.
-func (p *planInput) withDeletedCRDs(ctx context.Context, all []registry.Resource, since versions.Moment) ([]registry.Resource, error) {
+func (p *Input) withDeletedCRDs(ctx context.Context, all []registry.Resource, since versions.Moment) ([]registry.Resource, error) {
 	if p.From.IsBackup() || since == (versions.Moment{}) { // no backup is read then
 		return all, nil
 	}

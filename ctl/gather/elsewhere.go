@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package revert
+package gather
 
 import (
 	"context"
@@ -30,19 +30,19 @@ const fewElsewhere = 5
 
 var errEnough = errors.New("enough keys were found")
 
-// warningOfElsewhere returns a line if the namespaces that a command covers have lost objects where it has not looked.
-func (p *planInput) warningOfElsewhere(ctx context.Context, steps []*undo.Step) string {
+// WarningOfElsewhere returns a line if the namespaces that a command covers have lost objects where it has not looked.
+func (p *Input) WarningOfElsewhere(ctx context.Context, steps []*undo.Step) string {
 	namespaces, since := p.wholeNamespaces(steps)
-	if len(namespaces) == 0 || p.scope.IsConfined { // such a user was told that the command covers only some types
+	if len(namespaces) == 0 || p.Scope.IsConfined { // such a user was told that the command covers only some types
 		return ""
 	}
-	q := versions.Query{Since: since, Until: p.until, Changed: since != versions.Newest, Withheld: true, Detail: versions.NoValue}
-	q.OnlyDeletions = q.Changed && !p.scope.Reverts
+	q := versions.Query{Since: since, Until: p.Until, Changed: since != versions.Newest, Withheld: true, Detail: versions.NoValue}
+	q.OnlyDeletions = q.Changed && !p.Scope.Reverts
 	found := map[string]bool{}
 	err := p.readElsewhere(ctx, q, func(v versions.Version) error {
 		isInside := namespaces[path.Base(path.Dir(v.Key))] || (namespaces[""] && v.Object.Namespace != "")
-		isHit := !v.Earlier && (v.Deleted || p.scope.Reverts)
-		isWanted := !history.IsEventOrLease(v.Object.Resource) && !p.scope.Excludes(undo.NewKeyHistory(v.Key, v.Object))
+		isHit := !v.Earlier && (v.Deleted || p.Scope.Reverts)
+		isWanted := !history.IsEventOrLease(v.Object.Resource) && !p.Scope.Excludes(undo.NewKeyHistory(v.Key, v.Object))
 		if isInside && isWanted && (isHit || !q.Changed) {
 			found[v.Key] = true
 		}
@@ -64,19 +64,19 @@ func (p *planInput) warningOfElsewhere(ctx context.Context, steps []*undo.Step) 
 
 // wholeNamespaces returns the namespaces of which a command should cover all objects, and from when on. The empty name
 // stands for all. In a snapshot, the newest objects count as deleted.
-func (p *planInput) wholeNamespaces(steps []*undo.Step) (namespaces map[string]bool, since versions.Moment) {
+func (p *Input) wholeNamespaces(steps []*undo.Step) (namespaces map[string]bool, since versions.Moment) {
 	namespaces = map[string]bool{}
-	if p.scope.IsWide() {
-		namespaces[p.scope.Namespace] = true
+	if p.Scope.IsWide() {
+		namespaces[p.Scope.Namespace] = true
 	}
-	for _, t := range p.scope.Targets {
-		if t.Resource == undo.Namespaces && t.Name != "" && p.scope.HasPoint && !p.scope.Reverts {
+	for _, t := range p.Scope.Targets {
+		if t.Resource == undo.Namespaces && t.Name != "" && p.Scope.HasPoint && !p.Scope.Reverts {
 			namespaces[t.Name] = true
 		}
 	}
 	var first *undo.Version
 	for _, s := range steps {
-		if !s.Is(undo.Namespaces) || s.Action != undo.Create || !p.scope.Has("", undo.Target{Resource: undo.Namespaces, Name: s.Object.Name}) {
+		if !s.Is(undo.Namespaces) || s.Action != undo.Create || !p.Scope.Has("", undo.Target{Resource: undo.Namespaces, Name: s.Object.Name}) {
 			continue
 		}
 		namespaces[s.Object.Name] = true
@@ -87,8 +87,8 @@ func (p *planInput) wholeNamespaces(steps []*undo.Step) (namespaces map[string]b
 	switch {
 	case p.From.IsBackup() && !p.From.HasWALArchive:
 		return namespaces, versions.Newest
-	case p.scope.HasPoint || first == nil:
-		return namespaces, p.since
+	case p.Scope.HasPoint || first == nil:
+		return namespaces, p.Since
 	case first.Revision > p.newest:
 		return namespaces, versions.Newest
 	case first.Seconds > 0:
@@ -98,7 +98,7 @@ func (p *planInput) wholeNamespaces(steps []*undo.Step) (namespaces map[string]b
 }
 
 // readElsewhere reads the keys that are of no known resource, as far as the user may.
-func (p *planInput) readElsewhere(ctx context.Context, q versions.Query, fn func(versions.Version) error) error {
+func (p *Input) readElsewhere(ctx context.Context, q versions.Query, fn func(versions.Version) error) error {
 	known, err := p.Resources(ctx, q.Since)
 	if err != nil {
 		return err
