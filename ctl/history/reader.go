@@ -23,7 +23,8 @@ import (
 
 // Reader is what the commands about Kubernetes' objects share: where they read, and which objects.
 type Reader struct {
-	*cli.Env
+	// Warn gets each warning.
+	Warn func(text string)
 	// SourceFlags name the source, and SourceOptions are what the command opens it with.
 	SourceFlags   source.Flags
 	SourceOptions source.Options
@@ -74,23 +75,23 @@ that etcd has compacted, pass an older snapshot with --snapshot, and etcd's WAL 
 The data and annotations of Secrets are masked unless you pass --reveal.`
 
 // AddFlags gives a command the shared flags, and opens the source before the command runs.
-func (o *Reader) AddFlags(cmd *cobra.Command) {
+func (o *Reader) AddFlags(env *cli.Env, cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.StringVarP(&o.Namespace, "namespace", "n", "default", "Namespace of the objects.")
 	f.BoolVarP(&o.AllNamespaces, "all-namespaces", "A", false, "Select the objects of all namespaces.")
-	o.Needs(cmd).Namespace = f.Lookup("namespace")
-	o.Needs(cmd).OnlyHistory = true
+	env.Needs(cmd).Namespace = f.Lookup("namespace")
+	env.Needs(cmd).OnlyHistory = true
 	cmd.ValidArgsFunction = completeTypes
-	o.AddFlagsForAll(cmd)
+	o.AddFlagsForAll(env, cmd)
 }
 
 // AddFlagsForAll is AddFlags for a command that reads all objects.
-func (o *Reader) AddFlagsForAll(cmd *cobra.Command) {
+func (o *Reader) AddFlagsForAll(env *cli.Env, cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.Prefix, "prefix", "/registry", "Value of kube-apiserver's --etcd-prefix. "+
 		"It is detected automatically if the store has only one prefix.")
 	cmd.Flags().BoolVar(&o.Reveal, "reveal", false, "Show the content of Secrets.")
-	o.SourceFlags.AddFlags(o.Env, cmd)
+	o.SourceFlags.AddFlags(env, cmd)
 	o.SourceFlags.AddTimeline(cmd)
 	run := cmd.RunE
 	runOpened := func(cmd *cobra.Command, args []string) (err error) {

@@ -6,13 +6,11 @@ package history
 import (
 	"context"
 	"errors"
-	"io"
 	"maps"
 	"slices"
 	"strings"
 	"testing"
 
-	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/registry"
 )
@@ -79,7 +77,7 @@ func TestShortHistory(t *testing.T) {
 		{"secrets", since, "", "begins at revision 90"},
 		{"secrets", versions.Moment{}, "", ""},
 	} {
-		o := &Reader{Env: &cli.Env{Streams: cli.Streams{Err: io.Discard}}, Source: source}
+		o := &Reader{Warn: func(string) {}, Source: source}
 		for _, plural := range strings.Fields(test.read) {
 			q := versions.Query{Selection: versions.Selection{Resource: &registry.Resource{Plural: plural}}}
 			if _, err := o.Read(t.Context(), q, nil); err != nil {

@@ -6,7 +6,6 @@ package history
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -23,7 +22,7 @@ const clockTolerance = 5 * time.Second
 
 // CheckClocks warns if the times of writes, which are in the order of their revisions, go back. A write has the time of
 // the member that got the request.
-func CheckClocks(warnings io.Writer, writes []Edit) {
+func CheckClocks(warn func(string), writes []Edit) {
 	var newest time.Time
 	back := time.Duration(0)
 	for _, w := range writes {
@@ -37,9 +36,8 @@ func CheckClocks(warnings io.Writer, writes []Edit) {
 		}
 	}
 	if back > clockTolerance {
-		_, _ = fmt.Fprintf(warnings, "warning: the clocks of the members differ by %v, so the times are not exact. "+
-			"The writes are still listed in the correct order.\n",
-			back.Round(time.Second))
+		warn(fmt.Sprintf("the clocks of the members differ by %v, so the times are not exact. "+
+			"The writes are still listed in the correct order.", back.Round(time.Second)))
 	}
 }
 

@@ -36,7 +36,7 @@ func TestCheckClocks(t *testing.T) {
 			writes = append(writes, w)
 		}
 		var errs strings.Builder
-		CheckClocks(&errs, writes)
+		CheckClocks(func(text string) { errs.WriteString(text) }, writes)
 		if !strings.Contains(errs.String(), test.want) || (errs.Len() > 0) != (test.want != "") {
 			t.Errorf("%v: %q, want %q", test.seconds, errs.String(), test.want)
 		}

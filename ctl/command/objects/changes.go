@@ -23,6 +23,7 @@ import (
 
 // changes is the command.
 type changes struct {
+	*cli.Env
 	*history.Reader
 	since, by string
 	watch     bool
@@ -34,7 +35,7 @@ type changes struct {
 
 // NewChangesCommand returns the command changes.
 func NewChangesCommand(a *cli.Env) *cobra.Command {
-	c := &changes{Reader: &history.Reader{Env: a}}
+	c := &changes{Env: a, Reader: &history.Reader{Warn: a.Warn}}
 	cmd := &cobra.Command{
 		Use:   "changes [TYPE[/NAME]...]",
 		Short: "List the writes in a namespace or in the whole cluster",
@@ -61,7 +62,7 @@ the routine writes of Kubernetes' control plane. An operator's other writes are 
 	f.StringVarP(&c.selector, "selector", "l", "", "Label selector, such as app=web,tier!=db.")
 	f.BoolVar(&c.hideControllers, "hide-controllers", false, "Leave out the routine writes of controllers.")
 	f.BoolVarP(&c.watch, "watch", "w", false, "Watch for new writes.")
-	c.AddFlags(cmd)
+	c.AddFlags(a, cmd)
 	return cmd
 }
 
@@ -93,7 +94,7 @@ func (c *changes) run(ctx context.Context, args []string) error {
 	slices.SortFunc(writes, func(a, b history.Edit) int {
 		return cmp.Or(cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Object, b.Object))
 	})
-	history.CheckClocks(c.Err, writes)
+	history.CheckClocks(c.Reader.Warn, writes)
 	switch {
 	case c.watch:
 		return c.From.WhileAllowed(ctx, func(ctx context.Context) error { return c.follow(ctx, args, writes, until) })

@@ -28,7 +28,7 @@ import (
 
 // NewCheckCommand returns the command check.
 func NewCheckCommand(a *cli.Env) *cobra.Command {
-	o := &history.Reader{Env: a, SourceOptions: source.Options{AsStored: true}}
+	o := &history.Reader{Warn: a.Warn, SourceOptions: source.Options{AsStored: true}}
 	limit := ""
 	cmd := &cobra.Command{
 		Use:   "check",
@@ -50,10 +50,10 @@ CRD's status.storedVersions.` + history.SourcesHelp,
   # Check the latest snapshot of a backup location, and report objects above 100 KiB
   keelsonctl check --snapshot /backups/latest --larger-than 100KiB`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runCheck(cmd.Context(), o, limit) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return runCheck(cmd.Context(), a, o, limit) },
 	}
 	cmd.Flags().StringVar(&limit, "larger-than", "512KiB", "Report objects above this size as large.")
-	o.AddFlagsForAll(cmd)
+	o.AddFlagsForAll(a, cmd)
 	return cmd
 }
 
@@ -93,7 +93,7 @@ type owned struct {
 	owner         metav1.OwnerReference
 }
 
-func runCheck(ctx context.Context, o *history.Reader, limit string) error {
+func runCheck(ctx context.Context, a *cli.Env, o *history.Reader, limit string) error {
 	bytes, err := humanize.ParseBytes(limit)
 	if err != nil {
 		return fmt.Errorf("--larger-than %s is not a valid size. Pass a size such as 512KiB", limit)
@@ -113,15 +113,15 @@ func runCheck(ctx context.Context, o *history.Reader, limit string) error {
 	all := slices.SortedFunc(maps.Values(i.findings), func(a, b *notice) int {
 		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Finding, b.Finding))
 	})
-	if len(all) == 0 && o.Output == cli.FormatTable {
-		_, _ = fmt.Fprintln(o.Err, "nothing found")
+	if len(all) == 0 && a.Output == cli.FormatTable {
+		_, _ = fmt.Fprintln(a.Err, "nothing found")
 		return nil
 	}
 	t := cli.Table{Header: []string{"RESOURCE", "OBJECTS", "FINDING", "EXAMPLE"}}
 	for _, f := range all {
 		t.Rows = append(t.Rows, []string{f.Resource, strconv.FormatInt(f.Objects, 10), f.Finding, f.Example})
 	}
-	return o.PrintWithin(all, t)
+	return a.PrintWithin(all, t)
 }
 
 func newInspection(limit uint64) *inspection {

@@ -21,7 +21,7 @@ import (
 
 // NewDiffCommand returns the command diff.
 func NewDiffCommand(a *cli.Env) *cobra.Command {
-	o := &history.Reader{Env: a}
+	o := &history.Reader{Warn: a.Warn}
 	var from, to string
 	cmd := &cobra.Command{
 		Use:   "diff [TYPE[/NAME]...] --from TIME [--to TIME]",
@@ -35,12 +35,12 @@ The exit code is 0 if the objects are equal, 1 if they differ, and 2 after an er
 
   # Show what changed in a namespace between 14:05 and 14:10
   keelsonctl diff -n shop --from 14:05 --to 14:10`,
-		RunE: func(cmd *cobra.Command, args []string) error { return runDiff(cmd.Context(), o, args, from, to) },
+		RunE: func(cmd *cobra.Command, args []string) error { return runDiff(cmd.Context(), a, o, args, from, to) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&from, "from", "", "Point in time to compare from: "+versions.MomentHelp+".")
 	f.StringVar(&to, "to", "", "Point in time to compare to, if not now: "+versions.MomentHelp+".")
-	o.AddFlags(cmd)
+	o.AddFlags(a, cmd)
 	a.Needs(cmd).Compares = true
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return cli.ComparisonError(run(cmd, args)) }
@@ -48,9 +48,9 @@ The exit code is 0 if the objects are equal, 1 if they differ, and 2 after an er
 }
 
 // runDiff prints the objects that differ between two points in time.
-func runDiff(ctx context.Context, o *history.Reader, args []string, from, to string) error {
-	if o.Output != cli.FormatTable {
-		return fmt.Errorf("diff does not support --output %s, because it always prints a unified diff", o.Output)
+func runDiff(ctx context.Context, a *cli.Env, o *history.Reader, args []string, from, to string) error {
+	if a.Output != cli.FormatTable {
+		return fmt.Errorf("diff does not support --output %s, because it always prints a unified diff", a.Output)
 	}
 	if from == "" {
 		return errors.New("--from is missing. Pass the point in time to compare from, such as --from -1h")
@@ -70,7 +70,7 @@ func runDiff(ctx context.Context, o *history.Reader, args []string, from, to str
 	if len(args) == 0 {
 		selections = history.WithoutEventsAndLeases(selections)
 	}
-	c := comparison{Reader: o, spool: o.NewSpool(), objects: map[string]*sides{}}
+	c := comparison{Reader: o, out: a.Out, spool: o.NewSpool(), objects: map[string]*sides{}}
 	defer func() { _ = c.spool.Close() }() // nothing in it is needed then
 	short, err := c.read(ctx, selections, first, 0)
 	if err != nil {
@@ -89,6 +89,7 @@ func runDiff(ctx context.Context, o *history.Reader, args []string, from, to str
 // comparison has the objects at two points in time, by their keys.
 type comparison struct {
 	*history.Reader
+	out     io.Writer
 	spool   *history.Spool
 	objects map[string]*sides
 	maskID  uint64 // of the Secrets that were read, if they are masked
@@ -163,7 +164,7 @@ func (c *comparison) print(ctx context.Context) error {
 			continue
 		}
 		equal = false
-		if _, err := io.WriteString(c.Out, text); err != nil {
+		if _, err := io.WriteString(c.out, text); err != nil {
 			return err
 		}
 	}

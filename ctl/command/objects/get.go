@@ -25,6 +25,7 @@ import (
 
 // get is the command.
 type get struct {
+	*cli.Env
 	*history.Reader
 	format        render.Format
 	at            string
@@ -34,7 +35,7 @@ type get struct {
 
 // NewGetCommand returns the command get.
 func NewGetCommand(a *cli.Env) *cobra.Command {
-	g := &get{Reader: &history.Reader{Env: a}, format: render.Format{Format: cli.FormatTable}}
+	g := &get{Env: a, Reader: &history.Reader{Warn: a.Warn}, format: render.Format{Format: cli.FormatTable}}
 	cmd := &cobra.Command{
 		Use:   "get TYPE[/NAME] [NAME...]",
 		Short: "Show objects, now or at a point in time",
@@ -59,7 +60,7 @@ lists them all. Use "keelsonctl history" for a more precise answer.` + history.S
 	f.StringVarP(&g.selector, "selector", "l", "", "Label selector, such as app=web,tier!=db.")
 	f.BoolVar(&g.managedFields, "show-managed-fields", false, "Keep managedFields in the printed objects.")
 	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(render.Formats, cobra.ShellCompDirectiveNoFileComp))
-	g.AddFlags(cmd)
+	g.AddFlags(a, cmd)
 	return cmd
 }
 

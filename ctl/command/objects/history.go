@@ -19,7 +19,7 @@ import (
 
 // NewHistoryCommand returns the command history.
 func NewHistoryCommand(a *cli.Env) *cobra.Command {
-	o := &history.Reader{Env: a}
+	o := &history.Reader{Warn: a.Warn}
 	cmd := &cobra.Command{
 		Use:   "history TYPE/NAME",
 		Short: "Show who changed an object, when, and which fields",
@@ -40,11 +40,11 @@ The store does not record who deletes an object.` + history.SourcesHelp,
 			if err != nil {
 				return err
 			}
-			history.CheckClocks(o.Err, writes)
-			return o.PrintWithin(writes, historyTable(writes))
+			history.CheckClocks(a.Warn, writes)
+			return a.PrintWithin(writes, historyTable(writes))
 		},
 	}
-	o.AddFlags(cmd)
+	o.AddFlags(a, cmd)
 	return cmd
 }
 

@@ -21,7 +21,7 @@ import (
 
 // NewWhoCommand returns the command who.
 func NewWhoCommand(a *cli.Env) *cobra.Command {
-	o := &history.Reader{Env: a}
+	o := &history.Reader{Warn: a.Warn}
 	var since string
 	var limit int
 	cmd := &cobra.Command{
@@ -38,15 +38,15 @@ To see who is writing right now, use "keelsonctl top".` + history.SourcesHelp,
   # Count the writes to the ConfigMaps of a namespace in the last hour
   keelsonctl who configmaps -n shop --since 1h`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !cmd.Flags().Changed("limit") && o.Output == cli.FormatTable && cli.Terminal(o.Out) != nil {
+			if !cmd.Flags().Changed("limit") && a.Output == cli.FormatTable && cli.Terminal(a.Out) != nil {
 				limit = screenRows
 			}
-			return runWho(cmd.Context(), o, args, since, limit)
+			return runWho(cmd.Context(), a, o, args, since, limit)
 		},
 	}
 	cmd.Flags().StringVar(&since, "since", "", "Count the writes after this point in time: "+versions.MomentHelp+".")
 	cmd.Flags().IntVar(&limit, "limit", 0, "Number of rows to show; 0 for all.")
-	o.AddFlags(cmd)
+	o.AddFlags(a, cmd)
 	return cmd
 }
 
@@ -62,7 +62,7 @@ type writeTotals struct {
 	Bytes    int64  `json:"bytes"`
 }
 
-func runWho(ctx context.Context, o *history.Reader, args []string, since string, limit int) error {
+func runWho(ctx context.Context, a *cli.Env, o *history.Reader, args []string, since string, limit int) error {
 	if limit < 0 {
 		return fmt.Errorf("--limit %d is negative. Pass a number of rows, or 0 to show all rows", limit)
 	}
@@ -91,11 +91,11 @@ func runWho(ctx context.Context, o *history.Reader, args []string, since string,
 	all := slices.SortedFunc(maps.Values(totals), func(a, b *writeTotals) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(b.Writes, a.Writes), cmp.Compare(a.Resource+a.Manager, b.Resource+b.Manager))
 	})
-	if o.Output == cli.FormatTable { // scripts may rely on the order by bytes
+	if a.Output == cli.FormatTable { // scripts may rely on the order by bytes
 		slices.SortStableFunc(all, func(a, b *writeTotals) int { return cmp.Compare(b.Writes, a.Writes) })
 	}
-	if len(all) == 0 && o.Output == cli.FormatTable {
-		_, _ = fmt.Fprintln(o.Err, "no writes")
+	if len(all) == 0 && a.Output == cli.FormatTable {
+		_, _ = fmt.Fprintln(a.Err, "no writes")
 		return nil
 	}
 	total := len(all)
@@ -106,9 +106,9 @@ func runWho(ctx context.Context, o *history.Reader, args []string, since string,
 			s.Resource, strconv.FormatInt(s.Writes, 10), strconv.FormatInt(s.Objects, 10), cli.Size(float64(s.Bytes)), s.Manager,
 		})
 	}
-	err = o.PrintFitted(ctx, all, t)
-	if err == nil && len(all) < total && o.Output == cli.FormatTable {
-		_, err = fmt.Fprintf(o.Err, "showing %d of %d rows. Pass --limit 0 to show all\n", len(all), total)
+	err = a.PrintFitted(ctx, all, t)
+	if err == nil && len(all) < total && a.Output == cli.FormatTable {
+		_, err = fmt.Fprintf(a.Err, "showing %d of %d rows. Pass --limit 0 to show all\n", len(all), total)
 	}
 	return err
 }

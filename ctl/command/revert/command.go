@@ -24,6 +24,7 @@ import (
 
 // command is what undelete and revert share.
 type command struct {
+	*cli.Env
 	*history.Reader
 	options
 	flags   *pflag.FlagSet
@@ -39,7 +40,7 @@ type command struct {
 // addFlags adds the shared flags, and wraps the command's RunE. prepare checks the flags before the source is opened.
 func (c *command) addFlags(cmd *cobra.Command, prepare func(args []string) error) {
 	c.options.addFlags(cmd)
-	c.AddFlags(cmd)
+	c.AddFlags(c.Env, cmd)
 	needs := c.Needs(cmd)
 	needs.KubeAPIServer = &c.kube
 	needs.LocationFlags = append(needs.LocationFlags, &c.fallback)

@@ -18,9 +18,9 @@ import (
 )
 
 // connect reaches the cluster, and refuses one that does not run on this store. Operators have many contexts.
-func (o *options) connect(ctx context.Context, p *gather.Input) (*apply.Applier, error) {
+func (c *command) connect(ctx context.Context, p *gather.Input) (*apply.Applier, error) {
 	r := p.Reader
-	client, err := o.kube.Connect(r.Warn)
+	client, err := c.kube.Connect(r.Warn)
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +30,7 @@ func (o *options) connect(ctx context.Context, p *gather.Input) (*apply.Applier,
 	if err != nil && !isForbidden {
 		return nil, err
 	}
-	if !o.otherCluster {
+	if !c.otherCluster {
 		if isForbidden {
 			return nil, fmt.Errorf("can't read the namespace %s to check that the cluster runs on this store: %w. %s. "+
 				"If you already have write permission for the objects, you can skip the check with --other-cluster",
@@ -52,7 +52,7 @@ func (o *options) connect(ctx context.Context, p *gather.Input) (*apply.Applier,
 	if newer {
 		r.Warn("kube-apiserver is newer than keelsonctl, so the newest fields of built-in objects are not restored. Upgrade keelsonctl")
 	}
-	return apply.New(client, r.Env, apply.Options{
-		Scope: &p.Scope, Objects: &p.Objects, Wait: o.wait, Newer: newer, ReadsOwnStore: r.From.Runs() && !o.otherCluster,
+	return apply.New(client, c.Env, apply.Options{
+		Scope: &p.Scope, Objects: &p.Objects, Wait: c.wait, Newer: newer, ReadsOwnStore: r.From.Runs() && !c.otherCluster,
 	}), err
 }

@@ -25,6 +25,7 @@ import (
 
 // printer prints manifests. It has only the store to ask.
 type printer struct {
+	*cli.Env
 	*gather.Finder
 	format      render.Format
 	crds        map[string]*unstructured.Unstructured // by resource; nil: there is none
@@ -35,9 +36,9 @@ type printer struct {
 	limits map[string]bool
 }
 
-func newPrinter(p *gather.Input, format render.Format) *printer {
+func newPrinter(env *cli.Env, p *gather.Input, format render.Format) *printer {
 	return &printer{
-		Finder: gather.NewFinder(p), format: format,
+		Env: env, Finder: gather.NewFinder(p), format: format,
 		crds: map[string]*unstructured.Unstructured{}, printedCRDs: map[string]bool{}, limits: map[string]bool{},
 	}
 }

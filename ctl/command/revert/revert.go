@@ -63,7 +63,7 @@ See docs/objects.md for the steps, and docs/reference/undo.md for what is revert
 
 // NewRevertCommand returns the command revert.
 func NewRevertCommand(a *cli.Env) *cobra.Command {
-	r := &revert{command: command{Reader: &history.Reader{Env: a}, reverts: true}}
+	r := &revert{command: command{Env: a, Reader: &history.Reader{Warn: a.Warn}, reverts: true}}
 	cmd := &cobra.Command{
 		Use:   "revert [TYPE[/NAME]...] (--to TIME | --by MANAGER --since TIME)",
 		Short: "Roll objects back to a point in time, or undo one manager's writes",

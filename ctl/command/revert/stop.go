@@ -30,7 +30,7 @@ func (c *command) tell(w *work) {
 	c.tellWhatToSave(w)
 	c.tellFinalizers(w.Pending())
 	c.WarnOfShort(w.Short)
-	w.tellCrowdedSecrets()
+	c.tellCrowdedSecrets(w)
 	for _, note := range w.Notes {
 		say(c.Err, "%s", note)
 	}
@@ -181,9 +181,9 @@ func (c *command) awaitDeletions(ctx context.Context, w *work) error {
 }
 
 // tellCrowdedSecrets says why a plan lacks the content of Secrets, and what to do.
-func (w *work) tellCrowdedSecrets() {
+func (c *command) tellCrowdedSecrets(w *work) {
 	if w.Objects.SecretsAreCrowded && len(w.Unread) > 0 && !w.MetEncrypted {
-		say(w.Err, "%s. To undo everything else, pass --exclude secrets. To include the Secrets, %s",
+		say(c.Err, "%s. To undo everything else, pass --exclude secrets. To include the Secrets, %s",
 			history.Crowding(w.CrowdedSecrets), w.Objects.Backups.Advice())
 	}
 }

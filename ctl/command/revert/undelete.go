@@ -58,7 +58,7 @@ See docs/objects.md for the steps, and docs/reference/undo.md for what is restor
 
 // NewUndeleteCommand returns the command undelete.
 func NewUndeleteCommand(a *cli.Env) *cobra.Command {
-	u := &undelete{command: command{Reader: &history.Reader{Env: a}}, format: render.Format{Format: cli.FormatYAML}}
+	u := &undelete{command: command{Env: a, Reader: &history.Reader{Warn: a.Warn}}, format: render.Format{Format: cli.FormatYAML}}
 	cmd := &cobra.Command{
 		Use:   "undelete (TYPE[/NAME]... | --since TIME)",
 		Short: "Restore deleted objects from the history or from backups",
@@ -179,7 +179,7 @@ func (u *undelete) print(ctx context.Context, w *work) error {
 		}
 		return u.explainStop(w, "nothing is printed", obstacles)
 	}
-	printer := newPrinter(w.Input, u.format)
+	printer := newPrinter(u.Env, w.Input, u.format)
 	if err := printer.print(ctx, w.Steps); err != nil || printer.printed > 0 {
 		return err
 	}

@@ -64,7 +64,7 @@ type delegatedAuth struct {
 // openDelegated gives a server a delegatedAuth. It refuses a cluster that does not run on the source.
 func (c *command) openDelegated(ctx context.Context, s *server, address *net.TCPAddr, first instant) (*tls.Config, error) {
 	s.log = slog.New(slog.NewTextHandler(c.Err, nil))
-	config, err := c.cluster.Config(c.Warn)
+	config, err := c.cluster.Config(c.Env.Warn)
 	if err != nil {
 		return nil, err
 	}

@@ -5,14 +5,12 @@ package serve
 
 import (
 	"context"
-	"io"
 	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/semaphore"
 
-	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/history"
 	"keelson.io/keelson/ctl/source"
 	"keelson.io/keelson/ctl/versions"
@@ -102,5 +100,5 @@ func (p *pooled) catchUp(ctx context.Context, prefix string, revision int64) err
 
 // reader returns a Reader of the source, which prints nothing.
 func (p *pooled) reader(prefix string) *history.Reader {
-	return &history.Reader{Env: &cli.Env{Streams: cli.Streams{Err: io.Discard}}, Source: p, Prefix: prefix}
+	return &history.Reader{Warn: func(string) {}, Source: p, Prefix: prefix}
 }

@@ -25,6 +25,7 @@ import (
 
 // command has the flags.
 type command struct {
+	*cli.Env
 	*history.Reader
 	at, listen        string
 	delegate          bool
@@ -38,7 +39,7 @@ type command struct {
 
 // NewCommand returns the command serve.
 func NewCommand(a *cli.Env) *cobra.Command {
-	c := &command{Reader: &history.Reader{Env: a, ForOlder: "serve a backup of that time with --snapshot"}}
+	c := &command{Env: a, Reader: &history.Reader{Warn: a.Warn, ForOlder: "serve a backup of that time with --snapshot"}}
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Serve a read-only Kubernetes API at a point in time",
@@ -75,7 +76,7 @@ authenticates and authorizes them. The command is then also the history service,
 	f.BoolVar(&c.serveSecrets, "serve-secrets", false, "Serve Secrets to the users who also have the role keelson-past-secrets. "+
 		"Only used with --delegate.")
 	c.cluster.AddKubeconfig(f)
-	c.AddFlagsForAll(cmd)
+	c.AddFlagsForAll(a, cmd)
 	a.Needs(cmd).KubeAPIServer = &c.cluster
 	return cmd
 }

@@ -85,14 +85,14 @@ func TestOnlyUndeleteReadsASnapshot(t *testing.T) {
 }
 
 func TestRevertTakesAWALArchiveAsFallback(t *testing.T) {
-	o := &history.Reader{Env: &cli.Env{}}
+	o := &history.Reader{}
 	cmd := &cobra.Command{}
-	o.AddFlags(cmd)
+	o.AddFlags(&cli.Env{}, cmd)
 	if err := cmd.ParseFlags([]string{"--snapshot", "/backups"}); err != nil {
 		t.Fatal(err)
 	}
 	o.From = source.Opened{Kind: source.Location, Name: "/backups", HasWALArchive: true}
-	s := newReader(t.Context(), o, cmd.Flags(), versions.Moment{}).builder
+	s := newReader(t.Context(), &cli.Env{}, o, cmd.Flags(), versions.Moment{}).builder
 	got := linesOf(script("update shop secrets/a", "delete shop secrets/b").view(choice{period: span{11, 13}}, s).Commands)
 	want := "revert secrets a b -n shop --to rev:10 --until rev:12 --fallback=/backups; " +
 		"undelete secrets/b -n shop --since rev:10 --until rev:12 --snapshot=/backups"

@@ -52,15 +52,15 @@ type reader struct {
 }
 
 // newReader returns a reader without writes. Connections that it opens last until ctx ends.
-func newReader(ctx context.Context, o *history.Reader, flags *pflag.FlagSet, since versions.Moment) *reader {
-	r := &reader{history: o, since: since, builder: newCommandBuilder(o.Program(), flags, o.Backups)}
+func newReader(ctx context.Context, env *cli.Env, o *history.Reader, flags *pflag.FlagSet, since versions.Moment) *reader {
+	r := &reader{history: o, since: since, builder: newCommandBuilder(env.Program(), flags, env.Backups)}
 	if o.From.Kind == source.EtcdWAL {
 		r.builder.archiveFlag = r.builder.snapshot
 	} else if o.From.HasWALArchive {
 		r.builder.archiveFlag = cli.FlagWord("fallback", o.From.Name)
 	}
 	r.open = func() (source.Opened, error) { return o.From.Reopen(ctx) }
-	r.about = about{Source: strings.Join(o.Connection.Endpoints, ", "), Live: true, Namespace: visible(o.Namespace), Revealed: o.Reveal}
+	r.about = about{Source: strings.Join(env.Connection.Endpoints, ", "), Live: true, Namespace: visible(o.Namespace), Revealed: o.Reveal}
 	if o.From.Kind != source.Member {
 		r.about.Source = visible(o.From.Name)
 		r.about.Live = o.From.Kind == source.Service
@@ -84,18 +84,16 @@ func (r *reader) use(fn func(*history.Reader) error) (warnings []string, err err
 	if r.stopped {
 		return nil, errors.New(`the command "ui" has stopped`)
 	}
-	var printed strings.Builder
 	o := r.history
-	env := &cli.Env{Streams: cli.Streams{Err: &printed}}
-	err = fn(&history.Reader{
-		Env: env, SourceFlags: o.SourceFlags, From: o.From, Source: o.Source,
-		Prefix: o.Prefix, Namespace: o.Namespace, AllNamespaces: o.AllNamespaces, Reveal: o.Reveal,
-	})
-	for line := range strings.Lines(printed.String()) {
-		if line = withZones(strings.TrimSpace(strings.TrimPrefix(line, "warning:"))); line != "" && !slices.Contains(warnings, line) {
-			warnings = append(warnings, line)
+	warn := func(text string) {
+		if text = withZones(text); !slices.Contains(warnings, text) {
+			warnings = append(warnings, text)
 		}
 	}
+	err = fn(&history.Reader{
+		Warn: warn, SourceFlags: o.SourceFlags, From: o.From, Source: o.Source,
+		Prefix: o.Prefix, Namespace: o.Namespace, AllNamespaces: o.AllNamespaces, Reveal: o.Reveal,
+	})
 	return warnings, err
 }
 
@@ -153,7 +151,7 @@ func (r *reader) read(ctx context.Context, o *history.Reader) (*writes, error) {
 	a.OldestAt = milliseconds(period.OldestTime)
 	w := newWrites(edits, a)
 	w.late = o.Late
-	history.CheckClocks(o.Err, edits)
+	history.CheckClocks(o.Warn, edits)
 	return w, nil
 }
 

@@ -24,7 +24,7 @@ import (
 
 // NewCommand returns the command ui.
 func NewCommand(a *cli.Env) *cobra.Command {
-	o := &history.Reader{Env: a}
+	o := &history.Reader{Warn: a.Warn}
 	var since string
 	var port uint16
 	cmd := &cobra.Command{
@@ -42,12 +42,12 @@ to that address and knows the URL can read the page.` + history.SourcesHelp,
   keelsonctl ui -n shop --since -2h --port 8080`,
 		Args:   cobra.NoArgs,
 		PreRun: func(*cobra.Command, []string) { o.AllNamespaces = o.AllNamespaces || o.Namespace == "" },
-		RunE:   func(cmd *cobra.Command, _ []string) error { return run(cmd, o, since, port) },
+		RunE:   func(cmd *cobra.Command, _ []string) error { return run(cmd, a, o, since, port) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&since, "since", "", "Show the writes after this point in time: "+versions.MomentHelp+".")
 	f.Uint16Var(&port, "port", 0, "Port to listen on at 127.0.0.1. Default: a free port.")
-	o.AddFlags(cmd)
+	o.AddFlags(a, cmd)
 	// The page has a list of namespaces, and an incident seldom says in which one it began.
 	namespace := f.Lookup("namespace")
 	o.Namespace = ""
@@ -57,10 +57,10 @@ to that address and knows the URL can read the page.` + history.SourcesHelp,
 	return cmd
 }
 
-func run(cmd *cobra.Command, o *history.Reader, since string, port uint16) error {
+func run(cmd *cobra.Command, env *cli.Env, o *history.Reader, since string, port uint16) error {
 	ctx := cmd.Context()
-	if o.Output != cli.FormatTable {
-		return fmt.Errorf("ui does not support --output %s, because it only prints the URL of its page", o.Output)
+	if env.Output != cli.FormatTable {
+		return fmt.Errorf("ui does not support --output %s, because it only prints the URL of its page", env.Output)
 	}
 	first, err := versions.ParseMoment("since", since, versions.Moment{})
 	if err != nil {
@@ -71,13 +71,13 @@ func run(cmd *cobra.Command, o *history.Reader, since string, port uint16) error
 		return fmt.Errorf("%w. Pass another --port, or omit the flag to use a free port", err)
 	}
 	defer func() { _ = listener.Close() }() // Serve has closed it, unless it was never called
-	r := newReader(ctx, o, cmd.Flags(), first)
+	r := newReader(ctx, env, o, cmd.Flags(), first)
 	defer r.stop()
 	if err := r.load(ctx); err != nil {
 		return err
 	}
 	token := rand.Text()
-	if err := announce(o.Env, listener.Addr().String(), token); err != nil {
+	if err := announce(env, listener.Addr().String(), token); err != nil {
 		return err
 	}
 	return o.From.WhileAllowed(ctx, func(ctx context.Context) error { return serve(ctx, listener, guard(token, routes(r))) })
