@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"keelson.io/keelson/etcdapi/authority"
 	"keelson.io/keelson/etcdapi/codec"
@@ -153,50 +152,17 @@ func (s *objectsService) Versions(r *objectspb.VersionsRequest, stream grpc.Serv
 
 // period returns the revisions of the period that a request names, for a user who may read from floor on.
 func (s *objectsService) period(ctx context.Context, r *objectspb.VersionsRequest, ranges []past.Range, floor int64) (*objectspb.Period, error) {
-	q := past.QueryOf(ranges)
-	key, err := s.store.Latest(ctx, &q)
+	admit, release := s.admitInTurn(ctx)
+	whole, err := s.store.Period(ctx, ranges, momentOf(r.Since), momentOf(r.Until), admit)
+	release()
 	if err != nil {
 		return nil, err
 	}
-	p := &objectspb.Period{Shorter: s.store.Shorter(key), HasBackups: &s.hasBackups, Ranges: int64(len(ranges)), MaskId: objectspb.MaskID}
-	if p.Apart, err = s.store.Apart(ctx, ranges); err != nil {
-		return nil, err
-	}
-	if p.Since, p.SinceMax, err = s.revisionsAt(ctx, q, r.Since, 0); err != nil {
-		return nil, err
-	}
-	if r.Since.GetAt() != nil && proto.Equal(r.Since, r.Until) {
-		p.Until, p.UntilMax = p.Since, p.SinceMax
-	} else if p.Until, p.UntilMax, err = s.revisionsAt(ctx, q, r.Until, s.store.Revision()); err != nil {
-		return nil, err
-	}
-	if p.Since == p.Until {
-		if p.Time, err = s.store.TimeOf(ctx, p.Until); err != nil {
-			return nil, err
-		}
-	}
-	named, err := s.store.Named(ctx, key)
-	if err != nil {
-		return nil, err
-	}
-	if p.Oldest, p.OldestTime, err = s.store.Oldest(ctx, key); err != nil {
-		return nil, err
-	}
-	// That part of the history may be of a release that kept no Secrets. Clients then answer for the other resources.
-	if past.ResourceOfRange(key) == "secrets" && max(p.Since, 1) < p.Oldest {
-		p.Shorter = true
-	}
-	if p.Crowded, p.OthersOldest, p.OthersOldestTime, err = s.store.Crowded(ctx, key); err != nil {
-		return nil, err
-	}
-	if p.Crowded != "" {
-		p.Shorter = false // released clients would only warn of the gap, and undo the rest
-		if p.Corrupt, err = s.store.Corrupt(ctx, p.Crowded); err != nil {
-			return nil, err
-		}
-	}
-	p.Named = &named
-	if floor > max(named, 0) {
+	p := objectspb.PeriodOf(&whole)
+	p.HasBackups = &s.hasBackups
+	p.Ranges = int64(len(ranges))
+	p.MaskId = objectspb.MaskID
+	if floor > max(whole.Named, 0) {
 		p.Named, p.Restricted = &floor, true
 	}
 	if floor > max(p.Oldest, 0) {
@@ -213,17 +179,9 @@ func (s *objectsService) period(ctx context.Context, r *objectspb.VersionsReques
 	return p, err
 }
 
-// revisionsAt returns the lowest and the highest revision that a moment may mean for the keys of a query.
-func (s *objectsService) revisionsAt(ctx context.Context, q past.Query, m *objectspb.Moment, otherwise int64) (low, high int64, err error) {
-	switch at := m.GetAt().(type) {
-	case *objectspb.Moment_Revision:
-		return at.Revision, at.Revision, nil
-	case *objectspb.Moment_Time:
-		admit, release := s.admitInTurn(ctx)
-		defer release()
-		return s.store.RevisionsAt(ctx, q, at.Time, admit)
-	}
-	return otherwise, otherwise, nil
+func momentOf(m *objectspb.Moment) sqlstore.Moment {
+	_, isTime := m.GetAt().(*objectspb.Moment_Time)
+	return sqlstore.Moment{Revision: m.GetRevision(), Time: m.GetTime(), IsTime: isTime}
 }
 
 // admitInTurn counts the memory of reads of which nothing is left when the next one begins.

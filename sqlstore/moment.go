@@ -44,7 +44,7 @@ func (s *Store) RevisionsAt(ctx context.Context, q past.Query, time int64, admit
 	if err != nil {
 		return 0, 0, err
 	}
-	key, err := s.Latest(ctx, &q)
+	key, err := s.past.Latest(ctx, &q)
 	if err != nil {
 		return 0, 0, err
 	}

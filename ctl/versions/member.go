@@ -212,7 +212,8 @@ func (q *Query) period(p *objectspb.Period) Period {
 		Oldest: p.Oldest, Named: p.GetNamed(), Shorter: p.Shorter, Restricted: p.Restricted,
 		OldestTime: timeOf(p.OldestTime), Time: timeOf(p.Time), next: string(p.NextKey),
 		Crowded: p.Crowded, Corrupt: p.Corrupt, Others: p.OthersOldest, OthersTime: timeOf(p.OthersOldestTime),
-		HasBackups: p.GetHasBackups(), NoBackups: !p.GetHasBackups(), MaskID: p.MaskId, Apart: q.resourcesAt(p.Apart),
+		HasBackups: p.GetHasBackups(), NoBackups: p.HasBackups != nil && !*p.HasBackups,
+		MaskID: p.MaskId, Apart: q.resourcesAt(p.Apart),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"time"
 
+	"keelson.io/keelson/etcdapi/objectspb"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/past"
 	"keelson.io/keelson/sqlstore/sqldb"
@@ -111,58 +112,20 @@ func (s *Store) ended(ctx context.Context, q *Query, p Period) (last time.Time, 
 	return last, nil
 }
 
-// usual stands for the retention of the member, which is not in its files.
-var usual, _ = past.ParseRetention(past.DefaultRetention)
+func (s *Store) period(ctx context.Context, q *Query, ranges []past.Range) (Period, error) {
+	p, err := s.store.Period(ctx, ranges, s.moment(q.Since), s.moment(q.Until), nil)
+	return q.period(objectspb.PeriodOf(&p)), err
+}
 
-func (s *Store) period(ctx context.Context, q *Query, ranges []past.Range) (p Period, err error) {
-	keys := past.QueryOf(ranges)
-	revisions := func(m Moment, otherwise int64) (low, high int64, err error) {
-		switch {
-		case m == Newest:
-			m.Revision = s.store.Revision()
-		case !m.Time.IsZero():
-			return s.store.RevisionsAt(ctx, keys, m.Time.UnixMilli(), nil)
-		case m.Revision == 0:
-			m.Revision = otherwise
-		}
-		return m.Revision, m.Revision, nil
+// moment returns a moment as the store takes it.
+func (s *Store) moment(m Moment) sqlstore.Moment {
+	switch {
+	case m == Newest:
+		return sqlstore.Moment{Revision: s.store.Revision()}
+	case !m.Time.IsZero():
+		return sqlstore.Moment{Time: m.Time.UnixMilli(), IsTime: true}
 	}
-	key, err := s.store.Latest(ctx, &keys)
-	if err != nil {
-		return p, err
-	}
-	apart, err := s.store.Apart(ctx, ranges)
-	if err != nil {
-		return p, err
-	}
-	p.Apart = q.resourcesAt(apart)
-	var at int64
-	if p.Crowded, p.Others, at, err = s.store.Crowded(ctx, key); err != nil {
-		return p, err
-	}
-	if p.Corrupt, err = s.store.Corrupt(ctx, p.Crowded); err != nil {
-		return p, err
-	}
-	p.OthersTime = timeOf(at)
-	p.Shorter = p.Crowded == "" && usual.Shorter(past.ResourceOfRange(key))
-	if p.Since, p.SinceMax, err = revisions(q.Since, 0); err != nil {
-		return p, err
-	}
-	if p.Until, p.UntilMax, err = revisions(q.Until, s.store.Revision()); err != nil {
-		return p, err
-	}
-	if p.Named, err = s.store.Named(ctx, key); err != nil {
-		return p, err
-	}
-	if p.Since == p.Until {
-		if at, err = s.store.TimeOf(ctx, p.Until); err != nil {
-			return p, err
-		}
-		p.Time = timeOf(at)
-	}
-	p.Oldest, at, err = s.store.Oldest(ctx, key)
-	p.OldestTime = timeOf(at)
-	return p, err
+	return sqlstore.Moment{Revision: m.Revision}
 }
 
 // Follow implements Source.

@@ -320,12 +320,8 @@ func (s *Store) oldestOfRange(rows map[string]int64, key []byte) int64 {
 
 // countsAmongSeveral says whether a row of the table complete counts in a range of several resources.
 func (s *Store) countsAmongSeveral(row string) bool {
-	retention := &s.opts.Retention
-	if retention.Age == KeepAll.Age { // a tool does not know the member's retention
-		retention = &usual
-	}
 	isResource := !strings.Contains(row, "/")
-	return isResource && row != secrets && !retention.Shorter(row)
+	return isResource && row != secrets && !s.Shorter(row)
 }
 
 // Crowded returns the resource whose history begins at OldestOfRange because the history was full or a file was
@@ -355,8 +351,6 @@ func (s *Store) isCrowded(rows map[string]int64, resource string) bool {
 	isEarly := isMarked(rows, resource, crowdedSuffix) || isMarked(rows, resource, corruptSuffix)
 	return isEarly && s.opts.Retention.Of(resource) > 0
 }
-
-var usual, _ = ParseRetention(DefaultRetention)
 
 func (s *Store) lastCompaction() int64 {
 	s.mu.RLock()

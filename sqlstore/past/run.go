@@ -246,7 +246,7 @@ func (r *Run) Finish(ctx context.Context) {
 	r.useFiles(ctx, r.filer.sync)
 	r.Flush(ctx) // records a failure
 	finished := r.transact(ctx, "finish a compaction", func(tx *sql.Tx) error {
-		return errors.Join(setOwner(ctx, tx, r.s.owner), setThrough(ctx, tx, r.revision), r.timeBounds.write(ctx, tx))
+		return errors.Join(setOwner(ctx, tx, r.s.owner), setThrough(ctx, tx, r.revision), r.s.recordRetention(ctx, tx), r.timeBounds.write(ctx, tx))
 	})
 	if finished {
 		r.prune(ctx)

@@ -52,6 +52,8 @@ type Options struct {
 // Store keeps versions. Compactions use it one at a time, and readers at any time.
 type Store struct {
 	opts Options
+	// ofMember is Options.Retention, or for a tool the retention that the member has recorded.
+	ofMember Retention
 
 	mu        sync.RWMutex // held for writing while the state changes
 	state     state
@@ -93,7 +95,7 @@ func Open(ctx context.Context, o Options) *Store {
 	if o.CrowdedSince == nil {
 		o.CrowdedSince = prometheus.NewGaugeVec(prometheus.GaugeOpts{}, []string{"resource"})
 	}
-	s := &Store{opts: o, compacted: -1, lastRun: o.Clock.Now()}
+	s := &Store{opts: o, ofMember: o.Retention, compacted: -1, lastRun: o.Clock.Now()}
 	if !o.Retention.On() {
 		if err := Remove(o.Path); err != nil {
 			o.Logger.Warn("the object history is turned off, but its file cannot be deleted", zap.String("path", o.Path), zap.Error(err))
@@ -108,6 +110,7 @@ func Open(ctx context.Context, o Options) *Store {
 	if err != nil {
 		s.off(err, deleted)
 	}
+	s.ofMember = s.memberRetention(ctx)
 	return s
 }
 
