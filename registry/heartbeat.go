@@ -16,5 +16,5 @@ func IsNodeHeartbeat(r *pb.InternalRaftRequest) bool {
 		key = r.Txn.Compare[0].Key
 	}
 	k, ok := Parse(string(key))
-	return ok && k.Resource == "leases" && k.Namespace == NodeLeaseNamespace
+	return ok && k.IsLease() && k.Namespace == NodeLeaseNamespace
 }

@@ -148,3 +148,6 @@ func (p *path) object(i int, b builtin, first int) Key {
 	}
 	return k
 }
+
+// IsLease says whether a key is that of a Lease, and not of a custom resource with the same plural.
+func (k Key) IsLease() bool { return k.Group == "coordination.k8s.io" && k.Resource == "leases" }

@@ -42,7 +42,7 @@ func renewsLease(r *pb.TxnRequest) bool {
 		return false
 	}
 	k, ok := Parse(string(compare.GetKey()))
-	return ok && k.Resource == "leases" && vitalNamespaces[k.Namespace]
+	return ok && k.IsLease() && vitalNamespaces[k.Namespace]
 }
 
 // putsOneKey reports whether a transaction puts a key if a comparison with that key holds, and otherwise at most reads

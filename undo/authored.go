@@ -25,6 +25,8 @@ var (
 	CRDKind = schema.GroupVersionKind{Group: "apiextensions.k8s.io", Version: "v1", Kind: "CustomResourceDefinition"}
 
 	nodeKind        = schema.GroupVersionKind{Version: "v1", Kind: "Node"}
+	serviceKind     = schema.GroupVersionKind{Version: "v1", Kind: "Service"}
+	podKind         = schema.GroupVersionKind{Version: "v1", Kind: "Pod"}
 	clusterRoleKind = schema.GroupKind{Group: RBACGroup, Kind: "ClusterRole"}
 	statefulSetKind = schema.GroupKind{Group: "apps", Kind: "StatefulSet"}
 	daemonSetKind   = schema.GroupKind{Group: "apps", Kind: "DaemonSet"}
@@ -120,7 +122,7 @@ func (p *planner) compare(h *KeyHistory, old, now *unstructured.Unstructured) di
 	// The user has asked for the keys of a program's object by its type, too.
 	isListed := p.lists(h) && nature.Of(h.Object.Group, h.Object.Resource, now) == nature.Unproven
 	if h.Is(Secrets, ConfigMaps) && !p.wants(h) && !isListed {
-		d.renewed = all.Where(func(path fields.Path) bool { return isRenewed(h.Object.Resource, was, is, path) })
+		d.renewed = all.Where(func(path fields.Path) bool { return isRenewed(h.groupResource(), was, is, path) })
 	}
 	replicas := p.replicasOf(h)
 	if replicas != nil && all.Touches(replicas) {
@@ -149,7 +151,7 @@ func (d *difference) keptOnAGuess(now *unstructured.Unstructured) fields.Set {
 
 // isRenewed says whether a field of a Secret or ConfigMap belongs to a program that had written its data already. A
 // chart often deploys an empty Secret, in which a webhook keeps its certificate.
-func isRenewed(resource string, was, is []fields.Entry, path fields.Path) bool {
+func isRenewed(resource schema.GroupResource, was, is []fields.Entry, path fields.Path) bool {
 	declares := func(e fields.Entry) bool { return nature.DeclaresData(resource, e.Manager, e.Operation) }
 	if slices.ContainsFunc(fields.Owners(was, path), declares) {
 		return false
@@ -195,7 +197,7 @@ func IsAllocated(service *unstructured.Unstructured, name string) bool {
 // isFixedAddress says whether a field is an address that a Service has got anew, and that can't be changed.
 func isFixedAddress(old, now *unstructured.Unstructured, path fields.Path) bool {
 	isAddress := len(path) == 2 && slices.Contains([]string{"f:clusterIP", "f:clusterIPs", "f:healthCheckNodePort"}, path[1])
-	if old.GetKind() != "Service" || !isAddress {
+	if old.GroupVersionKind() != serviceKind || !isAddress {
 		return false
 	}
 	name := strings.TrimSuffix(path[1][2:], "s")

@@ -113,7 +113,7 @@ func (d *disks) read() error {
 		if h.Is(PVCs) {
 			owner := metav1.GetControllerOfNoCopy(o)
 			one.volume = Text(o, "spec", "volumeName")
-			one.isEphemeral = owner != nil && owner.Kind == "Pod"
+			one.isEphemeral = owner != nil && KindOf(*owner) == podKind
 		}
 		if err := d.add(one); err != nil {
 			return err

@@ -103,6 +103,8 @@ type Version struct {
 	Created  int64   // the revision at which its object was created; 0 for a deletion
 	Deleted  bool
 	Withheld bool // the content is not known
+	// Partial says that the content is masked or reduced. Such a version can be checked, but never written.
+	Partial  bool
 	NeedsKey bool // the content is encrypted with a key that --encryption-config can give
 	// Assumed marks a deletion whose revision is not known: the object is in a backup or a snapshot, and not beyond it.
 	Assumed bool
@@ -222,10 +224,12 @@ func (h *KeyHistory) natureOf(v *Version) nature.Nature {
 // IsCustom says whether the object is a custom resource.
 func (h *KeyHistory) IsCustom() bool { return h.natureOf(nil) == nature.Custom }
 
-// Resource returns the resource as an argument names it.
-func (h *KeyHistory) Resource() string {
-	return schema.GroupResource{Group: h.Object.Group, Resource: h.Object.Resource}.String()
+func (h *KeyHistory) groupResource() schema.GroupResource {
+	return schema.GroupResource{Group: h.Object.Group, Resource: h.Object.Resource}
 }
+
+// Resource returns the resource as an argument names it.
+func (h *KeyHistory) Resource() string { return h.groupResource().String() }
 
 // Is says whether the object is of one of some resources.
 func (h *KeyHistory) Is(resources ...string) bool { return slices.Contains(resources, h.Resource()) }

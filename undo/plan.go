@@ -5,6 +5,7 @@ package undo
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -223,10 +224,17 @@ func (s *Step) Old() (*unstructured.Unstructured, error) { return s.objects.Load
 // LastOfBase returns the last revision at which Base was current. The history may begin after the first one.
 func (s *Step) LastOfBase() int64 { return s.after(s.Base.Revision).Revision - 1 }
 
+// errPartial is the last guard against a mask in the place of a value.
+var errPartial = errors.New("only a masked or reduced copy of the object was read, and that is never written. " +
+	"If the members run an older version of keelson than this keelsonctl, upgrade them")
+
 // Wanted returns the object as it should be, or nil for a prune. It is made anew, so that a plan takes little memory.
 func (s *Step) Wanted() (*unstructured.Unstructured, error) {
 	if s.Action == Prune {
 		return nil, nil
+	}
+	if slices.ContainsFunc(s.Versions, func(v *Version) bool { return v.Partial }) {
+		return nil, errPartial
 	}
 	o, err := s.wanted()
 	if err == nil && s.Action == Create {

@@ -17,8 +17,6 @@ import (
 // leases is the resource whose objects tell the time.
 var leases = registry.Resource{Group: "coordination.k8s.io", Plural: "leases", Namespaced: true}
 
-func isLease(k registry.Key) bool { return k.Group == leases.Group && k.Resource == leases.Plural }
-
 // holder says who renews a Lease.
 type holder int
 
@@ -64,7 +62,7 @@ func (r *Renewals) Add(position int64, k registry.Key, value []byte) {
 	kind := holderOf(k)
 	isWanted := r.followed[k] || r.counts[kind] < maxLeases
 	isNeedless := kind == other && len(r.own) > 0
-	if !isLease(k) || !isWanted || isNeedless {
+	if !k.IsLease() || !isWanted || isNeedless {
 		return
 	}
 	name, at, ok := parseRenewal(k, value)

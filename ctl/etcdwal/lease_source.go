@@ -123,7 +123,7 @@ func (s *DatedSource) resolve(ctx context.Context, selection versions.Selection,
 	}
 	between := versions.Query{Selection: selection, Since: m, Until: versions.Moment{Revision: high}, Changed: true, Withheld: true}
 	_, err = s.Source.Read(ctx, between, func(v versions.Version) error {
-		if !isLease(v.Object) { // in a large cluster, some Lease is renewed between any two others
+		if !v.Object.IsLease() { // in a large cluster, some Lease is renewed between any two others
 			highest = max(highest, v.Revision)
 		}
 		return nil

@@ -42,7 +42,7 @@ func (p *Input) WarningOfElsewhere(ctx context.Context, steps []*undo.Step) stri
 	err := p.readElsewhere(ctx, q, func(v versions.Version) error {
 		isInside := namespaces[path.Base(path.Dir(v.Key))] || (namespaces[""] && v.Object.Namespace != "")
 		isHit := !v.Earlier && (v.Deleted || p.Scope.Reverts)
-		isWanted := !history.IsEventOrLease(v.Object.Resource) && !p.Scope.Excludes(undo.NewKeyHistory(v.Key, v.Object))
+		isWanted := !history.IsEventOrLease(v.Object.Group, v.Object.Resource) && !p.Scope.Excludes(undo.NewKeyHistory(v.Key, v.Object))
 		if isInside && isWanted && (isHit || !q.Changed) {
 			found[v.Key] = true
 		}

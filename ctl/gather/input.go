@@ -84,10 +84,11 @@ func New(r *history.Reader, kept *Contents) *Input {
 // manyKeys is the size from which the input is most of the heap, which should then not double between two collections.
 const manyKeys = 30_000
 
-// masksSecrets says that the command neither writes nor prints any Secret, so that the member need not send their
-// values.
-func (p *Input) masksSecrets() bool {
-	return !p.Scope.Needs("", undo.Secrets) || (p.Scope.Manifests && !p.Scope.Reveal)
+// masks says whether a selection has Secrets that the command neither writes nor prints, so that the member need not
+// send their values.
+func (p *Input) masks(s versions.Selection) bool {
+	isUnused := !p.Scope.Needs("", undo.Secrets) || (p.Scope.Manifests && !p.Scope.Reveal)
+	return isUnused && s.Has("", undo.Secrets)
 }
 
 // add adds a version to the key histories of the plan. from is nil if it is the source's.
@@ -129,6 +130,7 @@ func (p *Input) versionOf(v versions.Version) (*undo.Version, error) {
 	if v.Deleted || v.Withheld {
 		return made, nil
 	}
+	made.Partial = v.IsPartial()
 	value, err := p.contents.Put(v.Value)
 	if err != nil {
 		return nil, err

@@ -31,7 +31,7 @@ func (p *Input) readChanges(ctx context.Context, args []string, since Point) err
 	}
 	for _, s := range selections {
 		res := &queryResult{Selection: s, since: p.Since, histories: map[string]*undo.KeyHistory{}}
-		q := versions.Query{Selection: s, Since: p.Since, Changed: s.Name == "", Withheld: true, Masked: p.masksSecrets()}
+		q := versions.Query{Selection: s, Since: p.Since, Changed: s.Name == "", Withheld: true, Masked: p.masks(s)}
 		res.Period, err = p.Read(ctx, q, func(v versions.Version) error { return p.addToResult(res, v) })
 		if err != nil {
 			return err

@@ -116,7 +116,7 @@ func (p *Input) readPendingSince(ctx context.Context, incident *undo.Version) er
 func (p *Input) allIn(ctx context.Context, namespace string) (versions.Selection, error) {
 	resources, err := p.Resources(ctx, versions.Newest)
 	resources = slices.DeleteFunc(resources, func(r registry.Resource) bool {
-		return history.IsEventOrLease(r.Plural) || (namespace != "" && !r.Namespaced)
+		return history.IsEventOrLease(r.Group, r.Plural) || (namespace != "" && !r.Namespaced)
 	})
 	return versions.Selection{Prefix: p.Prefix, Group: resources, Namespace: namespace}, err
 }

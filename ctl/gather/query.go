@@ -108,7 +108,7 @@ func (p *Input) search(ctx context.Context, s versions.Selection, since versions
 // queryOf returns the query for the versions of a search.
 func (p *Input) queryOf(res *queryResult, detail versions.Detail) versions.Query {
 	isChanged := !p.AssumesAll() && res.Name == ""
-	return versions.Query{Selection: res.Selection, Since: res.since, Changed: isChanged, Withheld: true, Detail: detail, Masked: p.masksSecrets()}
+	return versions.Query{Selection: res.Selection, Since: res.since, Changed: isChanged, Withheld: true, Detail: detail, Masked: p.masks(res.Selection)}
 }
 
 // AssumesAll says whether all objects count as deleted, because a snapshot does not tell what exists now. With a point

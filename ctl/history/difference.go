@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/render"
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/registry"
@@ -64,7 +65,8 @@ func Describe(key registry.Key, e *Edit, before, after []byte) Details {
 
 func describe(key registry.Key, e *Edit, before, after *state) Details {
 	d := Details{
-		ByController: IsRoutine(key), HasBefore: before.value != nil, WasTerminating: before.isTerminating(), Terminating: after.isTerminating(),
+		ByController: IsEventOrLease(key.Group, key.Resource),
+		HasBefore:    before.value != nil, WasTerminating: before.isTerminating(), Terminating: after.isTerminating(),
 	}
 	// A deletion ends each Pod and each Job, so the version before it says more.
 	beginsDeletion := !d.WasTerminating && (d.Terminating || e.Operation == "delete")
@@ -102,14 +104,10 @@ func describe(key registry.Key, e *Edit, before, after *state) Details {
 	return d
 }
 
-// IsRoutine says whether an object is an Event or a Lease. A custom resource may have such a name, too.
-func IsRoutine(k registry.Key) bool {
-	return nature.OfResource(k.Group, k.Resource) == nature.Record && IsEventOrLease(k.Resource)
-}
-
 // hasFinished says whether an object has run to its end. That takes the whole object, so other types are not decoded.
 func hasFinished(k registry.Key, s *state) bool {
-	mayRun := k.Resource == "jobs" || k.Resource == "pods" || nature.OfResource(k.Group, k.Resource) == nature.Custom
+	resource := cli.ResourceName(k.Group, k.Resource)
+	mayRun := resource == "jobs.batch" || resource == undo.Pods || nature.OfResource(k.Group, k.Resource) == nature.Custom
 	if !mayRun || s.content() == nil {
 		return false
 	}

@@ -16,6 +16,7 @@ import (
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/registry/object/manifest"
+	"keelson.io/keelson/undo/nature"
 )
 
 // completeTypes suggests the built-in types to a shell.
@@ -121,9 +122,10 @@ func (o *Reader) Selection(t Reference) versions.Selection {
 	return s
 }
 
-// IsEventOrLease says whether a resource has Events or Leases.
-func IsEventOrLease(plural string) bool {
-	return slices.Contains([]string{"events", "leases", "leasecandidates", "masterleases", "peerserverleases"}, plural)
+// IsEventOrLease says whether a resource has Events or Leases. A custom resource may have such a plural, too.
+func IsEventOrLease(group, plural string) bool {
+	isRecord := nature.OfResource(group, plural) == nature.Record
+	return isRecord && slices.Contains([]string{"events", "leases", "leasecandidates", "masterleases", "peerserverleases"}, plural)
 }
 
 // Selections returns what arguments select. Without any, that is everything in the namespace since a point in time. A

@@ -104,7 +104,7 @@ func CheckGroup(s versions.Selection, p versions.Period) error {
 
 // WithoutEventsAndLeases leaves out Events and Leases, which say little later.
 func WithoutEventsAndLeases(selections []versions.Selection) (kept []versions.Selection) {
-	isRoutine := func(r registry.Resource) bool { return IsEventOrLease(r.Plural) }
+	isRoutine := func(r registry.Resource) bool { return IsEventOrLease(r.Group, r.Plural) }
 	for _, s := range selections {
 		s.Group = slices.DeleteFunc(slices.Clone(s.Group), isRoutine)
 		if len(s.Group) > 0 || (s.Resource != nil && !isRoutine(*s.Resource)) {

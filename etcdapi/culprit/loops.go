@@ -82,7 +82,9 @@ func (l *loops) find(now time.Time, index *mvcc.View, named, isObject func(key s
 }
 
 // isLease says whether a key is that of a Lease object, or of an API server's own lease.
-func isLease(k registry.Key) bool { return k.Resource == "leases" || k.Resource == "masterleases" }
+func isLease(k registry.Key) bool {
+	return k.IsLease() || (k.Group == "" && k.Resource == "masterleases")
+}
 
 // mark notes the revision, and forgets the marks that are too old or whose writes are compacted. Three marks stay in
 // any case, because a rate needs two periods.

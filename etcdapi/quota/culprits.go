@@ -35,7 +35,7 @@ func isEvent(k *registry.Key) bool { return k.Group == "" && k.Resource == "even
 // exempt reports whether an object's consumer is never a culprit.
 func exempt(k *registry.Key) bool {
 	if byNamespace(k) {
-		nodeLease := k.Namespace == registry.NodeLeaseNamespace && k.Resource == "leases"
+		nodeLease := k.Namespace == registry.NodeLeaseNamespace && k.IsLease()
 		return k.Namespace == "kube-system" || nodeLease
 	}
 	return exemptResources[groupResource{k.Group, k.Resource}]

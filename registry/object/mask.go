@@ -4,7 +4,9 @@
 package object
 
 import (
+	"cmp"
 	"encoding/json/jsontext"
+	"strings"
 
 	"github.com/fxamacker/cbor/v2"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -13,6 +15,7 @@ import (
 // Numbers of fields in Kubernetes' messages.
 const (
 	unknownType      = 1
+	typeAPIVersion   = 1
 	typeKind         = 2
 	secretData       = 2
 	secretStringData = 4
@@ -32,8 +35,11 @@ func MaskSecret(value []byte, digest Digest) ([]byte, error) {
 		func(object map[string]cbor.RawMessage) error { return inCBOR.mask(object, digest) })
 }
 
-// mayBeSecret is also true for a value that has lost its kind.
-func mayBeSecret(kind string) bool { return kind == "Secret" || kind == "" }
+// mayBeSecret is false for a custom resource of the kind Secret, and true for a value that has lost its kind.
+func mayBeSecret(apiVersion, kind string) bool {
+	hasGroup := strings.Contains(apiVersion, "/")
+	return (kind == "Secret" && !hasGroup) || kind == ""
+}
 
 // namesRelease says whether an annotation is one with which Helm names the release of an object. The commands group
 // writes by these.
@@ -46,8 +52,9 @@ func (d Digest) ofProtobuf(unknown []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	kind, err := last(typeMeta.bytes, typeKind)
-	if err != nil || !mayBeSecret(string(kind.bytes)) {
+	apiVersion, errVersion := last(typeMeta.bytes, typeAPIVersion)
+	kind, errKind := last(typeMeta.bytes, typeKind)
+	if err := cmp.Or(errVersion, errKind); err != nil || !mayBeSecret(string(apiVersion.bytes), string(kind.bytes)) {
 		return unknown, err
 	}
 	return editField(unknown, unknownRaw, func(secret []byte) (_ []byte, err error) {
@@ -70,7 +77,7 @@ func (d Digest) ofEntry(entry []byte) ([]byte, error) {
 }
 
 func (e named[Raw]) mask(object map[string]Raw, digest Digest) error {
-	if !mayBeSecret(e.text(object["kind"])) {
+	if !mayBeSecret(e.text(object["apiVersion"]), e.text(object["kind"])) {
 		return nil
 	}
 	maskEntries := func(entries map[string]Raw) (err error) {

@@ -20,7 +20,7 @@ func TestRetentionTakesOrdinarySpellings(t *testing.T) {
 		"configmaps":                      {"cm=0", "ConfigMap=0"},
 		"events":                          {"events.events.k8s.io=0", "events.v1.events.k8s.io=0"},
 		"deployments.apps":                {"deploy=0", "Deployment.apps=0", "deployments.v1.apps=0"},
-		"secrets.vault.example.com":       {"secrets=0", "secrets.vault.example.com=0", "secret.vault.example.com=0"},
+		"secrets.vault.example.com":       {"secrets.vault.example.com=0", "secret.vault.example.com=0"},
 		"sealedsecrets.bitnami.com":       {"sealedsecrets=0", "SealedSecret=0", "SealedSecret.v1alpha1.bitnami.com=0"},
 		"roles.rbac.authorization.k8s.io": {"roles.rbac=0", "roles.rbac.authorization=0"},
 		"prometheuses.example.com":        {"Prometheus=0", "prometheus.example.com=0"},
@@ -39,6 +39,15 @@ func TestRetentionTakesOrdinarySpellings(t *testing.T) {
 			if err != nil || r.Of(resource) != 0 || r.Of("widgets.example.com") != 72*time.Hour || r.Bytes != 5<<30 {
 				t.Errorf("%q: %+v, %v", item, r, err)
 			}
+		}
+	}
+}
+
+func TestTheNameOfABuiltinResourceMeansNoCustomOne(t *testing.T) {
+	r, err := ParseRetention(DefaultRetention)
+	for _, plural := range []string{"secrets", "leases", "events"} {
+		if got := r.Of(plural + ".example.com"); err != nil || got != r.Age {
+			t.Errorf("%s.example.com are kept for %v (%v)", plural, got, err)
 		}
 	}
 }

@@ -66,9 +66,6 @@ func (r *Retention) add(item string) error {
 		if err != nil {
 			return err
 		}
-		if registry.SplitName(name).Group == "" {
-			n.Group = "" // "secrets" also covers custom resources of that name
-		}
 		resource := n.String()
 		if before, twice := r.Resources[resource]; twice && before != d {
 			return fmt.Errorf("the resource %s has two ages, %v and %v. Pass only one", resource, before, d)
@@ -102,12 +99,21 @@ func (r *Retention) Of(resource string) time.Duration {
 	plural, _, _ := strings.Cut(resource, ".")
 	for _, group := range [...]string{resource[len(plural):], ""} {
 		for _, word := range registry.Words(plural) {
-			if d, ok := r.Resources[word+group]; ok {
+			if d, ok := r.Resources[word+group]; ok && !meansBuiltin(word+group, resource) {
 				return d
 			}
 		}
 	}
 	return r.Age
+}
+
+// meansBuiltin says whether a name is that of a built-in resource, and not of another one with the same plural.
+func meansBuiltin(name, other string) bool {
+	if name == other {
+		return false
+	}
+	_, isBuiltin := registry.SplitName(name).Builtin()
+	return isBuiltin
 }
 
 // longest returns the longest age of any resource.

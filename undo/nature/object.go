@@ -8,21 +8,23 @@ import (
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
 // Of returns the nature of an object of a resource.
 func Of(group, resource string, o metav1.Object) Nature {
 	n := OfResource(group, resource)
+	r := schema.GroupResource{Group: group, Resource: resource}
 	switch {
 	case n == Record:
 		return Record
 	case metav1.GetControllerOfNoCopy(o) != nil:
 		return Derived
-	case n == Declared && isKept(resource, o):
+	case n == Declared && isKept(r, o):
 		return Derived
 	case n == Declared && o.GetAnnotations()["control-plane.alpha.kubernetes.io/leader"] != "": // it serves as a Lease
 		return Record
-	case n == Declared && isProgramsData(resource, o):
+	case n == Declared && isProgramsData(r, o):
 		return Unproven
 	case n == Declared, IsDeployed(o):
 		return Declared
@@ -34,9 +36,9 @@ func Of(group, resource string, o metav1.Object) Nature {
 
 // isKept says whether a controller in kube-apiserver keeps an object up to date. Its roles and classes are not among
 // these: it makes them only when it starts.
-func isKept(resource string, o metav1.Object) bool {
-	switch resource {
-	case "apiservices":
+func isKept(resource schema.GroupResource, o metav1.Object) bool {
+	switch resource.String() {
+	case "apiservices.apiregistration.k8s.io":
 		return o.GetLabels()["kube-aggregator.kubernetes.io/automanaged"] != ""
 	case "configmaps":
 		return byKubernetes(o)
@@ -45,8 +47,8 @@ func isKept(resource string, o metav1.Object) bool {
 }
 
 // isProgramsData says whether only programs have written a Secret or a ConfigMap. They keep keys and state there.
-func isProgramsData(resource string, o metav1.Object) bool {
-	isData := resource == "secrets" || resource == "configmaps"
+func isProgramsData(resource schema.GroupResource, o metav1.Object) bool {
+	isData := resource.String() == "secrets" || resource.String() == "configmaps"
 	entries := o.GetManagedFields()
 	byPerson := slices.ContainsFunc(entries, func(e metav1.ManagedFieldsEntry) bool { return DeclaresData(resource, e.Manager, string(e.Operation)) })
 	return isData && len(entries) > 0 && !byPerson && !hasMark(o)
@@ -54,8 +56,8 @@ func isProgramsData(resource string, o metav1.Object) bool {
 
 // DeclaresData is IsPerson for a Secret or a ConfigMap. The server-side apply of a Secret proves nothing: that is how
 // cert-manager renews a certificate.
-func DeclaresData(resource, manager, operation string) bool {
-	if resource == "secrets" {
+func DeclaresData(resource schema.GroupResource, manager, operation string) bool {
+	if resource.String() == "secrets" {
 		return IsKnownTool(manager)
 	}
 	return IsPerson(manager, operation)

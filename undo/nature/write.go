@@ -49,8 +49,9 @@ func (w Write) IsReplaceable() bool {
 	byOthers := slices.ContainsFunc(entries, func(e metav1.ManagedFieldsEntry) bool {
 		return e.Subresource != "status" && !isControlPlane(e.Manager)
 	})
+	isPVC := w.Group == "" && w.Resource == "persistentvolumeclaims"
 	isDerived := Of(w.Group, w.Resource, w.Object) == Derived
-	return isDerived && len(entries) > 0 && !byOthers && w.Resource != "persistentvolumeclaims"
+	return isDerived && len(entries) > 0 && !byOthers && !isPVC
 }
 
 // isControlPlane is IsKubernetes with the kubelet, the scheduler, and the controllers that have names of their own.

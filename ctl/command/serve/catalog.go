@@ -119,7 +119,7 @@ func builtins(served map[string]bool) (all []resource, _ error) {
 			}
 		}
 	}
-	events := slices.IndexFunc(all, func(r resource) bool { return r.Plural == "events" })
+	events := slices.IndexFunc(all, func(r resource) bool { return r.Group == "" && r.Plural == "events" })
 	all = append(all, newerEvents(all[events]))
 	slices.SortStableFunc(all, byGroup)
 	return all, nil

@@ -119,5 +119,6 @@ func (x *exchange) hidesErrors() bool {
 	if isDiscovery(x.info) {
 		return true
 	}
-	return x.info.Resource == "events" && strings.Contains(x.info.FieldSelector, "involvedObject.")
+	isEvents := x.info.Resource == "events" && (x.info.APIGroup == "" || x.info.APIGroup == "events.k8s.io")
+	return isEvents && strings.Contains(x.info.FieldSelector, "involvedObject.")
 }

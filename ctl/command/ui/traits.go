@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"keelson.io/keelson/ctl/history"
-	"keelson.io/keelson/registry"
 	"keelson.io/keelson/undo"
 	"keelson.io/keelson/undo/nature"
 )
@@ -26,7 +25,7 @@ type traits struct {
 
 func newTraits(resource string) *traits {
 	plural, group, _ := strings.Cut(resource, ".")
-	t := &traits{nature: nature.OfResource(group, plural), routine: history.IsRoutine(registry.Key{Group: group, Resource: plural})}
+	t := &traits{nature: nature.OfResource(group, plural), routine: history.IsEventOrLease(group, plural)}
 	if t.nature == nature.Custom {
 		t.nature = nature.Unproven
 	}

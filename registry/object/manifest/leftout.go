@@ -30,7 +30,7 @@ func LeftOut(o *unstructured.Unstructured) Reason {
 		return Taken // of a volume or, in the group groupsnapshot.storage.k8s.io, of several
 	}
 	owner := metav1.GetControllerOfNoCopy(o)
-	ownedByPod := owner != nil && owner.Kind == "Pod"
+	ownedByPod := owner != nil && owner.APIVersion == "v1" && owner.Kind == "Pod"
 	switch {
 	case group == "" && kind == "Secret":
 		return "" // a controller would create it with other content
