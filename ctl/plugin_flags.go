@@ -99,8 +99,7 @@ func (p *podFlags) apply(cmd *cobra.Command) error {
 		return errors.New("--pod is empty. Pass a Pod as NAMESPACE/NAME, or omit the flag")
 	}
 
-	// The printed commands repeat these flags. They may be run in another shell, whose current cluster is another one.
-	p.objects.Pin()
+	p.pinCluster()
 	host := p.objects.Other("pod-", p.kubeconfig, p.context)
 	p.env.Connection.Relays = relay.NewPods(cmd.Context(), relay.Cluster{
 		Config:    func() (*rest.Config, error) { return host.Config(p.env.Warn) },
@@ -115,6 +114,14 @@ func (p *podFlags) apply(cmd *cobra.Command) error {
 		takeNamespace(p.needs.Namespace, p.objects)
 	}
 	return nil
+}
+
+// pinCluster sets the flags for the cluster, because the commands that the web page offers are run in another shell. An
+// undo prints its commands into the user's own shell, so those have only the flags that the user has passed.
+func (p *podFlags) pinCluster() {
+	if p.needs.KubeAPIServer == nil {
+		p.objects.Pin()
+	}
 }
 
 // useHistoryServer makes the command read from the URL of --history-server, and from no other source.
@@ -132,7 +139,7 @@ func (p *podFlags) useHistoryServer(f *pflag.FlagSet) error {
 			return fmt.Errorf("--%s does not apply to the history service. Remove --%[1]s or --history-server", name)
 		}
 	}
-	p.objects.Pin()
+	p.pinCluster()
 	p.env.HistoryService = &p.service
 	takeNamespace(p.needs.Namespace, p.objects)
 	return nil

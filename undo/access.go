@@ -7,13 +7,14 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
 // Nothing records why a binding was deleted, and it may have been on purpose. So a step gives access back only if the
 // user has named its object or its type. An object that went with its namespace, its owner or its Helm release was not
-// revoked, and needs no such consent.
+// revoked, and needs no such consent. Neither was the RoleBinding of an application that was deleted as a whole.
 
 const (
 	roles               = "roles." + RBACGroup
@@ -58,7 +59,7 @@ func (p *planner) lastAccepted(s *Step, wanted *unstructured.Unstructured) *unst
 	if s.Action == Create {
 		d := p.selected[s.KeyHistory]
 		// A snapshot does not tell whether an object went with its namespace, or before.
-		wentWithOthers := d.isCascaded() || p.wentWithRelease(d, wanted)
+		wentWithOthers := d.isCascaded() || p.wentWithRelease(d, wanted) || p.wentWithWorkloads(d, wanted)
 		if !wentWithOthers || d.start().Assumed {
 			return &unstructured.Unstructured{}
 		}
@@ -69,6 +70,47 @@ func (p *planner) lastAccepted(s *Step, wanted *unstructured.Unstructured) *unst
 		return &unstructured.Unstructured{}
 	}
 	return o
+}
+
+// together is how far apart two deletions may be, and still count as one action.
+const together = 5 * time.Second
+
+// wentWithWorkloads says whether a RoleBinding or a Role gives access only to workloads that were deleted together with
+// it, and that come back.
+func (p *planner) wentWithWorkloads(d *deletion, o *unstructured.Unstructured) bool {
+	if d.Is(roleBindings) {
+		subjects := items(o, "subjects")
+		isOthers := func(subject map[string]any) bool { return !p.wentWithAccount(d, accountOf(o, subject)) }
+		return len(subjects) > 0 && !slices.ContainsFunc(subjects, isOthers)
+	}
+	if !d.Is(roles) || !p.hasRead(roleBindings, d.Object.Namespace) {
+		return false
+	}
+	isBound := false
+	for id, binding := range p.bindingsAfterPlan(d.Object.Namespace) {
+		if roleOf(binding) != d.ID() {
+			continue
+		}
+		end := p.selected[p.byID[id]]
+		if end == nil || !areWithin(d.start(), end.start(), together) || !p.wentWithWorkloads(end, binding) {
+			return false
+		}
+		isBound = true
+	}
+	return isBound
+}
+
+// wentWithAccount says whether a binding was deleted together with a ServiceAccount, and with a workload that runs as
+// that account and comes back.
+func (p *planner) wentWithAccount(binding *deletion, account ID) bool {
+	end := p.selected[p.byID[account]]
+	if end == nil || !areWithin(binding.start(), end.start(), together) {
+		return false
+	}
+	return slices.ContainsFunc(p.plan.Steps, func(s *Step) bool {
+		isRestored := s.Action == Create && s.IsOpen() && s.isWorkload()
+		return isRestored && areWithin(s.First, end.start(), together) && p.edgesAt(s.KeyHistory, s.Base).has(account)
+	})
 }
 
 // gain describes the access that only the second version of an object gives. It is empty if there is none.

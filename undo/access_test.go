@@ -5,6 +5,7 @@ package undo
 
 import (
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -88,9 +89,41 @@ func TestAccessThatWentWithOthersNeedsNoConsent(t *testing.T) {
 		"put binding/a {metadata: {annotations: {meta.helm.sh/release-name: web, meta.helm.sh/release-namespace: shop}}}",
 		"put binding/a" + twoAdmins, "point",
 	}
-	const record = "secret/sh.helm.release.v1.web.v1"
+	const record = recordName
 	const uninstall = "put " + record + " {metadata: {labels: {status: uninstalling}}}"
 	check(t, slices.Concat(release, []string{uninstall, "del binding/a " + record}), plans{"undelete": {"create binding/a", "create " + record}})
 	check(t, slices.Concat(release, []string{"del binding/a", uninstall, "del " + record}),
 		plans{"undelete": {"create? binding/a...", "create " + record, "stops"}})
+}
+
+func TestTheAccessOfADeletedApplicationNeedsNoConsent(t *testing.T) {
+	const account = "{kind: ServiceAccount, name: app}"
+	bind := func(name, subjects string) string {
+		return "put rolebinding/" + name + " {roleRef: {kind: Role, name: a}, subjects: [" + subjects + "]}"
+	}
+	const all = "del role/a rolebinding/a sa/app deploy/web"
+	for _, c := range []struct {
+		setup, mistake []string
+		asks           string
+	}{
+		{[]string{bind("a", account)}, []string{all}, ""},
+		{[]string{bind("a", account+", {kind: User, name: guest}")}, []string{all}, "role/a rolebinding/a"},
+		{[]string{bind("a", account), bind("b", "{kind: User, name: guest}")}, []string{all}, "role/a"},
+		{[]string{bind("a", account)}, []string{"del role/a rolebinding/a", "wait 30s", "del sa/app deploy/web"}, "role/a rolebinding/a"},
+		{[]string{bind("a", account)}, []string{"del role/a rolebinding/a sa/app"}, "role/a rolebinding/a"},
+	} {
+		scenario := slices.Concat([]string{
+			"put sa/app", "put role/a {rules: [{apiGroups: [''], resources: [pods], verbs: [get]}]}",
+			"put deploy/web {spec: {template: {spec: {serviceAccountName: app}}}}",
+		}, c.setup, []string{"point"}, c.mistake)
+		var asks []string
+		for _, s := range Make(objectsOf(scenario...), scopeOf("undelete", scenario)).Steps {
+			if s.Question != "" {
+				asks = append(asks, strings.TrimSuffix(s.Object.Resource, "s")+"/"+s.Object.Name)
+			}
+		}
+		if strings.Join(asks, " ") != c.asks {
+			t.Errorf("after %q and %q, the plan asks about %q", c.setup, c.mistake, asks)
+		}
+	}
 }

@@ -122,7 +122,7 @@ func (p *planner) compare(h *KeyHistory, old, now *unstructured.Unstructured) di
 	// The user has asked for the keys of a program's object by its type, too.
 	isListed := p.lists(h) && nature.Of(h.Object.Group, h.Object.Resource, now) == nature.Unproven
 	if h.Is(Secrets, ConfigMaps) && !p.wants(h) && !isListed {
-		d.renewed = all.Where(func(path fields.Path) bool { return isRenewed(h.groupResource(), was, is, path) })
+		d.renewed = all.Where(func(path fields.Path) bool { return p.isRenewed(h, was, is, path) })
 	}
 	replicas := p.replicasOf(h)
 	if replicas != nil && all.Touches(replicas) {
@@ -151,8 +151,10 @@ func (d *difference) keptOnAGuess(now *unstructured.Unstructured) fields.Set {
 
 // isRenewed says whether a field of a Secret or ConfigMap belongs to a program that had written its data already. A
 // chart often deploys an empty Secret, in which a webhook keeps its certificate.
-func isRenewed(resource schema.GroupResource, was, is []fields.Entry, path fields.Path) bool {
-	declares := func(e fields.Entry) bool { return nature.DeclaresData(resource, e.Manager, e.Operation) }
+func (p *planner) isRenewed(h *KeyHistory, was, is []fields.Entry, path fields.Path) bool {
+	declares := func(e fields.Entry) bool {
+		return p.isTool(h, e) || nature.DeclaresData(h.groupResource(), e.Manager, e.Operation)
+	}
 	if slices.ContainsFunc(fields.Owners(was, path), declares) {
 		return false
 	}

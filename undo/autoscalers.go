@@ -15,10 +15,10 @@ import (
 	"keelson.io/keelson/undo/nature"
 )
 
-// The replicas of an autoscaler are not reverted, because the old number would not fit today's load. Only two facts
-// show an autoscaler: a HorizontalPodAutoscaler targets the workload, or a program is the recorded manager of its
-// scale. A missing manager proves nothing. Kubernetes records none for a default, nor for any write to the scale of an
-// object that was applied without replicas.
+// The replicas of an autoscaler are not reverted, because the old number would not fit today's load. Only one fact shows
+// an autoscaler: a HorizontalPodAutoscaler targets the workload. An unknown manager of the scale may be a person's tool,
+// such as k9s, or a program. A missing manager proves nothing either. Kubernetes records none for a default, nor for any
+// write to the scale of an object that was applied without replicas.
 
 const autoscalers = "horizontalpodautoscalers.autoscaling"
 
@@ -27,24 +27,16 @@ var specReplicas = fields.Path{"f:spec", "f:replicas"}
 // scaling says why the replicas of a workload are not reverted.
 type scaling struct {
 	// by names the autoscaler. It is empty if the autoscalers can't be read.
-	by   string
-	path fields.Path
-	old  int64
+	by string
+	// isUnknown says that by is a manager that may also be a person's tool.
+	isUnknown bool
+	path      fields.Path
+	old       int64
 }
 
-// findAutoscalers notes the workloads that HorizontalPodAutoscalers target once the plan is done. Those that only had
-// one before are noted with an empty name.
+// findAutoscalers notes the workloads that HorizontalPodAutoscalers target once the plan is done.
 func (p *planner) findAutoscalers() {
-	p.autoscaled = map[Reference]string{}
-	add := func(hpa *unstructured.Unstructured, stays bool) {
-		text := func(field string) string { return Text(hpa, "spec", "scaleTargetRef", field) }
-		target := Reference{schema.FromAPIVersionAndKind(text("apiVersion"), text("kind")).GroupKind(), hpa.GetNamespace(), text("name")}
-		if stays {
-			p.autoscaled[target] = hpa.GetName()
-		} else if p.autoscaled[target] == "" {
-			p.autoscaled[target] = ""
-		}
-	}
+	p.autoscaled = map[Reference]*unstructured.Unstructured{}
 	for _, h := range p.existing.all {
 		if !h.Is(autoscalers) {
 			continue
@@ -54,9 +46,8 @@ func (p *planner) findAutoscalers() {
 			p.unreadable[Area{Namespace: h.Object.Namespace, Resource: autoscalers}] = true
 			continue
 		}
-		add(now, false)
 		if after := p.afterChange(h, now); after != nil {
-			add(after, true)
+			p.autoscaled[targetOfAutoscaler(after)] = after
 		}
 	}
 	for _, h := range p.histories {
@@ -66,10 +57,20 @@ func (p *planner) findAutoscalers() {
 		}
 		if s := p.planCreation(d); s.IsOpen() {
 			if restored, err := s.Wanted(); err == nil { // its write reports the error
-				add(restored, true)
+				p.autoscaled[targetOfAutoscaler(restored)] = restored
 			}
 		}
 	}
+}
+
+func targetOfAutoscaler(hpa *unstructured.Unstructured) Reference {
+	text := func(field string) string { return Text(hpa, "spec", "scaleTargetRef", field) }
+	return Reference{schema.FromAPIVersionAndKind(text("apiVersion"), text("kind")).GroupKind(), hpa.GetNamespace(), text("name")}
+}
+
+// autoscalerOf returns the HorizontalPodAutoscaler that targets a workload after the plan, or nil.
+func (p *planner) autoscalerOf(workload *unstructured.Unstructured) *unstructured.Unstructured {
+	return p.autoscaled[Reference{workload.GroupVersionKind().GroupKind(), workload.GetNamespace(), workload.GetName()}]
 }
 
 // afterChange returns an existing object as the plan leaves it, or nil if the plan deletes it.
@@ -115,7 +116,7 @@ func (p *planner) replicasOf(h *KeyHistory) fields.Path {
 }
 
 func countAt(o *unstructured.Unstructured, path fields.Path) int64 {
-	count, _, _ := unstructured.NestedInt64(o.Object, strings.Split(path.String(), ".")...)
+	count, _, _ := unstructured.NestedInt64(o.Object, namesIn(path)...)
 	return count
 }
 
@@ -123,30 +124,28 @@ func countAt(o *unstructured.Unstructured, path fields.Path) int64 {
 //
 //  1. They go back if the workload has 0 replicas, or if their manager is kubectl or a deployment tool.
 //  2. They stay if a HorizontalPodAutoscaler will target the workload once the plan is done.
-//  3. They stay if a program such as KEDA manages them through the scale. That does not hold for the replicas of a
-//     HorizontalPodAutoscaler that the plan deletes, or points back to another workload.
-//  4. They stay if they have no manager, and the autoscalers can't be read.
+//  3. If an unknown manager has written the scale, they go back up, which at worst costs money. They go back down only
+//     if the user has named the workload.
+//  4. They stay if Kubernetes or nobody is their manager, and the autoscalers can't be read.
 //  5. Otherwise they go back.
 func (p *planner) scalingOf(h *KeyHistory, old, now *unstructured.Unstructured) *scaling {
 	path := p.replicasOf(h)
 	owners := fields.Owners(fields.Entries(now), path)
 	// A HorizontalPodAutoscaler would never leave zero, and a program that scales to zero also scales up again.
-	if countAt(now, path) == 0 || slices.ContainsFunc(owners, isByPerson) {
+	if countAt(now, path) == 0 || slices.ContainsFunc(owners, func(e fields.Entry) bool { return isByPerson(e) || p.isTool(h, e) }) {
 		return nil
 	}
 	kept := &scaling{path: path, old: countAt(old, path)}
-	hpa, hadOne := p.autoscaled[Reference{now.GroupVersionKind().GroupKind(), h.Object.Namespace, h.Object.Name}]
-	// Kubernetes scales only for a HorizontalPodAutoscaler, which may be the mistake that the plan removes.
-	scaler := slices.IndexFunc(owners, func(e fields.Entry) bool {
-		isRemoved := hadOne && nature.IsKubernetes(e.Manager)
-		return isScaler(e) && !isRemoved
-	})
-	switch {
-	case hpa != "":
-		kept.by = "the HorizontalPodAutoscaler " + hpa
-	case scaler >= 0:
-		kept.by = owners[scaler].Manager
-	case len(owners) > 0, p.hasRead(autoscalers, h.Object.Namespace):
+	unknown := slices.IndexFunc(owners, func(e fields.Entry) bool { return isScaler(e) && !nature.IsKubernetes(e.Manager) })
+	switch hpa := p.autoscalerOf(now); {
+	case hpa != nil:
+		kept.by = "the HorizontalPodAutoscaler " + hpa.GetName()
+	case unknown >= 0 && (kept.old > countAt(now, path) || p.names(h)):
+		return nil
+	case unknown >= 0:
+		kept.by = owners[unknown].Manager
+		kept.isUnknown = true
+	case p.hasRead(autoscalers, h.Object.Namespace), len(owners) > 0 && !slices.ContainsFunc(owners, isScaler):
 		return nil
 	}
 	return kept
@@ -161,10 +160,14 @@ func (p *planner) noteScaling(s *Step, kept *scaling) {
 		return
 	}
 	note := fmt.Sprintf("%s is not reverted to %d, because ", kept.path, kept.old)
-	if kept.by != "" {
+	switch {
+	case kept.isUnknown:
+		s.Unmet = true
+		s.Note(fmt.Sprintf("%s%s has raised them, and may be an autoscaler. To lower them, pass --include %s", note, kept.by, s.Name()))
+	case kept.by == "":
+		s.Unmet = true
+		s.Note(note + `the autoscalers can't be read. If no autoscaler targets it, use "kubectl scale"`)
+	default:
 		s.Note(note + kept.by + " scales it")
-		return
 	}
-	s.Unmet = true
-	s.Note(note + `the autoscalers can't be read. If no autoscaler targets it, use "kubectl scale"`)
 }

@@ -24,7 +24,8 @@ func TestOnlyFactsShowAnAutoscaler(t *testing.T) {
 		{otherScaler, scaledBy("by="), backToFive},
 		{"put cm/none", scaledBy("scaled=kubectl"), backToFive},
 		{"put cm/none", scaledBy("by=bad"), backToFive},
-		{"put cm/none", scaledBy("scaled=keda"), "left out deploy/web: spec.replicas is not reverted to 5, because keda scales it"},
+		{"put cm/none", scaledBy("scaled=k9s"), backToFive},
+		{"put cm/none", scaledBy("scaled=kube-controller-manager"), backToFive},
 		{webScaler, scaledBy("by="), leftToHPA},
 		{webScaler, scaledBy("scaled=kube-controller-manager"), leftToHPA},
 		{webScaler, scaledBy("scaled=kubectl"), backToFive},
@@ -83,4 +84,28 @@ func TestUntilListsRenewedKeys(t *testing.T) {
 		"put secret/a {data: {user: good}}", "put secret/a by=webhook {data: {cert: old}}", "point",
 		"put secret/a by=webhook {data: {cert: new}}", "until", "put secret/a {data: {user: later}}",
 	}, plans{"revert": {"left out secret/a: a program renews data.cert..."}})
+}
+
+func TestAnUnknownScalerIsOverruledDownwardsOnlyByName(t *testing.T) {
+	check(t, []string{fiveReplicas, "point", "put deploy/web scaled=cluster-autoscaler {spec: {replicas: 9}}"}, plans{
+		"revert":            {"left out! deploy/web: spec.replicas is not reverted to 5, because cluster-autoscaler has raised them..."},
+		"revert deploy":     {"left out! deploy/web..."},
+		"revert deploy/web": {backToFive},
+	})
+}
+
+func TestAnIdleWorkloadComesBackAwake(t *testing.T) {
+	const idle = "put deploy/web scaled=kube-controller-manager {spec: {replicas: 0}}"
+	const reports = "put hpa/auto {status: {conditions: [{type: ScaledToZero, status: 'True'}]}}"
+	const awake = " deploy/web {replicas:1}: with one replica..."
+	begin := []string{fiveReplicas, webScaler, idle, reports, "point"}
+	check(t, slices.Concat(begin, []string{"del deploy/web hpa/auto"}), plans{
+		"undelete": {"create" + awake, "create hpa/auto..."}, "undelete deploy/web": {"create" + awake},
+	})
+	check(t, slices.Concat(begin, []string{scaledBy("scaled=kubectl")}), plans{"revert": {"revert" + awake}})
+	check(t, slices.Concat(begin, []string{"del hpa/auto"}), plans{
+		"undelete": {"create! hpa/auto...$ kubectl scale deployments.apps/web -n shop --replicas=1"},
+	})
+	paused := []string{fiveReplicas, webScaler, "put deploy/web scaled=kubectl {spec: {replicas: 0}}", "del deploy/web"}
+	check(t, paused, plans{"undelete deploy/web": {"create deploy/web {replicas:0}"}})
 }

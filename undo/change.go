@@ -30,6 +30,8 @@ type change struct {
 
 // planChanges adds the steps of the objects that exist.
 func (p *planner) planChanges() {
+	clear(p.plan.Writers) // some steps have been planned before, for the sake of others
+	p.plan.UnknownWrites = 0
 	planned := map[*KeyHistory]bool{}
 	for _, s := range p.plan.Steps {
 		planned[s.KeyHistory] = true
@@ -95,10 +97,10 @@ func (p *planner) planChange(h *KeyHistory) *Step {
 
 // findTarget finds what an object should be. It changes only the step, so several goroutines may call it.
 func (p *planner) findTarget(s *Step) (c *change, err error) {
-	c = &change{Step: s, nature: s.natureOf(s.Last())}
+	c = &change{Step: s, nature: p.natureAt(s.KeyHistory, s.Last())}
 	then := s.at(s.Then)
 	// A bad write may have removed the marks of a deployment.
-	if c.nature == nature.Unproven && then != nil && then.nature == nature.Declared {
+	if c.nature == nature.Unproven && then != nil && then.readable && p.natureAt(s.KeyHistory, then) == nature.Declared {
 		c.nature = nature.Declared
 	}
 	if c.now, err = s.Now(); err != nil {
@@ -137,14 +139,12 @@ func (p *planner) putBack(c *change, then *Version) error {
 	}
 	differ := p.compare(c.KeyHistory, old, c.now)
 	p.noteKeptFields(c, differ)
-	if c.Is(PVCs) {
-		NoteVolume(c.Step, old, c.now)
-	}
 	if len(differ.declared) > 0 {
 		c.Base = then
 		c.Changes = differ.declared.All()
 		c.target = &unstructured.Unstructured{Object: differ.shape.Restore(c.now.Object, differ.was, differ.declared)}
 		c.Note(origin(then))
+		p.wakeReverted(c, old, differ)
 	}
 	return nil
 }
@@ -174,7 +174,7 @@ func (p *planner) planKeptFields(h *KeyHistory) *Step {
 		return nil
 	}
 	s := &Step{KeyHistory: h, objects: p.Objects, Action: Revert, First: h.after(h.Then), Outcome: Outcome{Result: LeftOut}}
-	c := &change{Step: s, now: last, nature: h.natureOf(until)}
+	c := &change{Step: s, now: last, nature: p.natureAt(h, until)}
 	p.noteKeptFields(c, p.compare(h, old, last))
 	if s.Reason == "" || p.whyNotChanged(c) != (skip{}) {
 		return nil
@@ -239,7 +239,8 @@ func (p *planner) changeBetween(h *KeyHistory, a, b *Version) string {
 	return p.compare(h, old, now).declared.Names()
 }
 
-// guardConflicts keeps the new objects that an object in conflict still names, as a Deployment names its Secret.
+// guardConflicts keeps the new objects that an object in conflict still names. The graph does not have the references
+// of an Ingress or a custom resource, so any field counts.
 func (p *planner) guardConflicts() {
 	prunes := map[string][]*Step{} // by name
 	for _, s := range p.plan.Open() {

@@ -75,7 +75,11 @@ func (c *Commands) Get(objects, namespace string, revision int64) string {
 // Preview returns an undo that is wider than the typed one. It has an end, because somebody may since have deleted or
 // changed objects on purpose, and it only shows its plan. A caller that passes a scope for other objects leaves out the
 // user's consent to access and the choice about a status, because those were given for the typed objects.
+// With a since of 0, each object comes back from its last deletion.
 func (c *Commands) Preview(s Scope, since, until int64) string {
+	if since == 0 && !s.IsWide() && !s.Reverts {
+		return c.undo(s, "--dry-run", revisionFlag("until", until))
+	}
 	return c.undo(s, "--dry-run", s.pointFlag(since), revisionFlag("until", until))
 }
 

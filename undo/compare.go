@@ -92,14 +92,17 @@ func NotKept(some fields.Set, live *unstructured.Unstructured) fields.Set {
 	return some.Where(func(path fields.Path) bool { return !isKeptByController(entries, path) })
 }
 
-// NoteVolume says so if a PVC is not bound to the volume that has its old data. That can't be changed.
+// NoteVolume says so if a PVC that was read back is not bound to the volume that has its old data.
 func NoteVolume(s *Step, old, live *unstructured.Unstructured) {
-	const field = "spec.volumeName"
 	was := Text(old, "spec", "volumeName")
-	is := Text(live, "spec", "volumeName")
-	if was == "" || was == is {
-		return
+	if is := Text(live, "spec", "volumeName"); was != "" && was != is {
+		s.noteVolume(was, is, s.First.Revision-1)
 	}
+}
+
+// noteVolume marks a PVC whose PV is not the one that it had at a revision. That can't be changed.
+func (s *Step) noteVolume(was, is string, revision int64) {
+	const field = "spec.volumeName"
 	s.Unmet = true
 	if !slices.Contains(s.Fields, field) {
 		s.Fields = append(s.Fields, field)
@@ -109,5 +112,5 @@ func NoteVolume(s *Step, old, live *unstructured.Unstructured) {
 		return
 	}
 	s.Note(fmt.Sprintf("it is bound to the PV %s, but its old data was in the PV %s. Deleting the PVC could delete a disk. "+
-		"If %[2]s still exists, follow docs/reference/undo.md#a-pvc-has-a-new-volume with --since rev:%d", is, was, s.First.Revision-1))
+		"If %[2]s still exists, follow docs/reference/undo.md#a-pvc-has-a-new-volume with --since rev:%d", is, was, revision))
 }

@@ -4,7 +4,6 @@
 package undo
 
 import (
-	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -69,6 +68,8 @@ func (p *planner) guardConfined() {
 		switch {
 		case p.IsConfined && s.Object.Namespace != p.Namespace:
 			s.NeedAdministrator("it is not inside the namespace " + p.Namespace)
+		case s.Action == Create && p.deploysElsewhere(s):
+			s.NeedAdministrator("the objects that it has deployed are not inside the namespace " + p.Namespace)
 		case s.Action == Create:
 			p.noteHiddenDependents(s)
 		case p.mayDeleteHidden(s):
@@ -85,6 +86,15 @@ func (p *planner) guardConfined() {
 		s.NeedAdministrator("it may start a controller that finishes a pending deletion, of an object that you may not read. " +
 			"That object has the type " + strings.Join(p.HiddenPending, ", "))
 	}
+}
+
+// deploysElsewhere says whether a deployer would come back without objects that a confined user can't see.
+func (p *planner) deploysElsewhere(s *Step) bool {
+	if !p.IsConfined || !s.IsDeployer() || !p.writes(s) {
+		return false
+	}
+	wanted, _ := s.Wanted() // Text takes nil, and the write reports the error
+	return !slices.Contains([]string{"", p.Namespace}, targetNamespace(wanted))
 }
 
 // mayDeleteHidden says whether a change may delete an object that the user does not know of, or a disk below such an
@@ -129,41 +139,4 @@ func (p *planner) noteHiddenDependents(s *Step) {
 		p.plan.ClosedTypes = append(p.plan.ClosedTypes, closed)
 	}
 	p.plan.Incomplete = slices.Compact(p.plan.Incomplete)
-}
-
-// RegainedSecrets returns the Secrets that a reverted workload would need, and does not need now.
-func (s *Step) RegainedSecrets() []string {
-	if s.Action != Revert || !s.isWorkload() {
-		return nil
-	}
-	wanted, errWanted := s.Wanted()
-	now, errNow := s.Now()
-	if errWanted != nil || errNow != nil {
-		return nil // its write reports that
-	}
-	needed := secretsIn(now.Object["spec"])
-	regained := slices.DeleteFunc(secretsIn(wanted.Object["spec"]), func(name string) bool { return slices.Contains(needed, name) })
-	slices.Sort(regained)
-	return slices.Compact(regained)
-}
-
-// secretReferences are the fields of a Pod's spec that refer to a Secret.
-var secretReferences = []string{"secret", "secretRef", "secretKeyRef", "nodePublishSecretRef"}
-
-// secretsIn returns the Secrets without which the Pods of a spec can't start.
-func secretsIn(value any) (names []string) {
-	list, _ := value.([]any)
-	for _, element := range list {
-		names = append(names, secretsIn(element)...)
-	}
-	object, _ := value.(map[string]any)
-	for field, inner := range object {
-		ref, isObject := inner.(map[string]any)
-		if isObject && slices.Contains(secretReferences, field) && ref["optional"] != true {
-			name, _ := cmp.Or(ref["secretName"], ref["name"]).(string)
-			names = append(names, name)
-		}
-		names = append(names, secretsIn(inner)...)
-	}
-	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }

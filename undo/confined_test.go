@@ -4,7 +4,6 @@
 package undo
 
 import (
-	"slices"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -42,7 +41,6 @@ func TestAnOwnerDoesNotComeBackWithoutHiddenDependents(t *testing.T) {
 }
 
 func TestANamespaceDoesNotComeBackWithoutItsSecrets(t *testing.T) {
-	closeSecrets := func(o *Objects) { o.SecretsAreClosed = true }
 	checkWith(t, []string{"put ns/shop", "put cm/a", "mark ns/shop", "del cm/a ns/shop"}, closeSecrets, plans{
 		"undelete ns/shop":                  {"create! ns/shop: without its objects of the type secrets...", "create cm/a", "stops"},
 		"undelete ns/shop --exclude=secret": {"create ns/shop", "create cm/a"},
@@ -89,20 +87,6 @@ func TestAClosedOwnerIsNotTakenForLost(t *testing.T) {
 	open := Make(objects, scopeOf("revert cm/a -n=shop --confined", scenario)).Open()
 	if len(open) != 1 || len(must(open[0].Wanted()).GetOwnerReferences()) != 1 {
 		t.Errorf("the reference to the owner is not restored: %v", open)
-	}
-}
-
-func TestRegainedSecrets(t *testing.T) {
-	const kept = "{name: kept, secret: {secretName: kept}}"
-	scenario := []string{
-		"put deploy/web {spec: {template: {spec: {volumes: [" + kept + ", {name: a, secret: {secretName: mounted}}], " +
-			"containers: [{name: a, envFrom: [{secretRef: {name: login}}, {secretRef: {name: extra, optional: true}}]}]}}}}",
-		"point",
-		"put deploy/web {spec: {template: {spec: {volumes: [" + kept + "], containers: [{name: a}]}}}}",
-	}
-	step := Make(objectsOf(scenario...), scopeOf("revert", scenario)).Open()[0]
-	if got := step.RegainedSecrets(); !slices.Equal(got, []string{"login", "mounted"}) {
-		t.Errorf("got %v", got)
 	}
 }
 

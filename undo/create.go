@@ -78,15 +78,10 @@ func (p *planner) belongsInPlan(s *Step) bool {
 	case !p.Reverts:
 		return true
 	case d.existsAgain():
-		isToFinish := s.IsOpen() && p.wasInterrupted(s)
+		isToFinish := s.IsOpen() && p.isUnfinished(s.KeyHistory)
 		return isToFinish || s.Pending != nil
 	}
 	return !isYounger || s.Group == ""
-}
-
-func (p *planner) wasInterrupted(s *Step) bool {
-	now, err := s.Now()
-	return err == nil && IsUnfinished(now)
 }
 
 // planCreation returns the step that undoes a deletion, or nil if the plan does not look at it. Owners can form a
@@ -96,7 +91,7 @@ func (p *planner) planCreation(d *deletion) *Step {
 		return nil
 	}
 	if p.creations[d.KeyHistory] == nil {
-		p.creations[d.KeyHistory] = &Step{KeyHistory: d.KeyHistory, objects: p.Objects}
+		p.creations[d.KeyHistory] = &Step{KeyHistory: d.KeyHistory, objects: p.Objects, needed: p.needed[d.KeyHistory]}
 		p.decideCreation(p.selected[d.KeyHistory])
 	}
 	return p.creations[d.KeyHistory]
@@ -152,6 +147,7 @@ func (p *planner) decideCreation(d *deletion) {
 			"deletion. Run the command again when the namespace is gone")
 	default:
 		p.noteVersion(c)
+		p.wakeCreated(c)
 	}
 }
 
@@ -163,7 +159,7 @@ func (p *planner) choices(d *deletion) (then, last choice) {
 		return last, last
 	}
 	then = d.before(min(d.began, d.Then+1))
-	if d.isProgramsRecord(last.known) && d.isProgramsRecord(cmp.Or(then.known, last.known)) {
+	if p.isProgramsRecord(d.KeyHistory, last.known) && p.isProgramsRecord(d.KeyHistory, cmp.Or(then.known, last.known)) {
 		return last, last
 	}
 	return then, last
@@ -171,8 +167,8 @@ func (p *planner) choices(d *deletion) (then, last choice) {
 
 // isProgramsRecord says whether a version holds what only a program knows. A workload of a controller does not: it must
 // fit its owner.
-func (h *KeyHistory) isProgramsRecord(v *Version) bool {
-	n := h.natureOf(v)
+func (p *planner) isProgramsRecord(h *KeyHistory, v *Version) bool {
+	n := p.natureAt(h, v)
 	holdsData := h.IsCustom() || h.Is(Secrets, ConfigMaps)
 	isKeptData := n == nature.Derived && holdsData
 	return n == nature.Record || n == nature.Unproven || isKeptData
@@ -184,7 +180,7 @@ func (p *planner) chooseVersion(c *creation) {
 	s := c.step
 	then, last := p.choices(c.deletion)
 	c.choice = then
-	c.nature = c.natureOf(then.known)
+	c.nature = p.natureAt(c.KeyHistory, then.known)
 	if then.known == nil {
 		return
 	}
@@ -198,7 +194,8 @@ func (p *planner) chooseVersion(c *creation) {
 		return
 	}
 	c.reason = manifest.LeftOut(c.object)
-	if c.known == last.known {
+	// The status of a HelmRelease must fit the records of its release, which come back as they were then.
+	if c.known == last.known || c.Is(HelmReleases) {
 		return
 	}
 	final, err := p.Load(c.KeyHistory, last.known)

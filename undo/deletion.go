@@ -5,6 +5,7 @@ package undo
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -23,6 +24,8 @@ type deletion struct {
 	// began is the revision at which its own deletion began, or that of a cause. A cause may have changed the object: a
 	// Job fails when its Pods go.
 	began int64
+	// deployer is set if the plan has selected the object for the sake of its deployer.
+	deployer *deletion
 }
 
 // deletions are all that some key histories have.
@@ -32,12 +35,15 @@ type deletions struct {
 	// byName has those of namespaces, CRDs and PVs, and contents the objects in a namespace or a CRD.
 	byName   map[string][]*deletion
 	contents map[string][]*KeyHistory
+	// byMark has those of the objects that name a deployer.
+	byMark map[ID][]*deletion
 }
 
 // findDeletions finds the deletions in histories that are sorted by key, and what was deleted with what.
 func findDeletions(histories []*KeyHistory) *deletions {
 	all := &deletions{
 		byHistory: map[*KeyHistory][]*deletion{}, byUID: map[types.UID]*deletion{}, byName: map[string][]*deletion{}, contents: map[string][]*KeyHistory{},
+		byMark: map[ID][]*deletion{},
 	}
 	var list []*deletion
 	for _, h := range histories {
@@ -83,6 +89,9 @@ func (all *deletions) add(d *deletion) {
 		if v.uid != "" {
 			all.byUID[v.uid] = d
 		}
+	}
+	for _, deployer := range d.before(math.MaxInt64).known.Deployers() {
+		all.byMark[deployer] = append(all.byMark[deployer], d)
 	}
 }
 

@@ -105,7 +105,10 @@ func (p *planner) findDifferencesOfCreations() {
 		if _, known := keepsStatus[kind]; !known {
 			keepsStatus[kind] = s.IsCustom() && HasPlainStatus(p.crdOf(s.KeyHistory), old)
 		}
-		isTaken := func(address string) bool { return holders[address] != "" && holders[address] != s.Key }
+		isTaken := func(address string) bool {
+			isFreed := s.Swaps && slices.ContainsFunc(s.Rivals, func(rival *Step) bool { return rival.Key == holders[address] })
+			return holders[address] != "" && holders[address] != s.Key && !isFreed
+		}
 		// The base may be a later version than that of the point in time, if they differ only in unknown fields.
 		sources := slices.Compact([]*Version{s.Base, s.at(s.Then)})
 		s.Differences |= kindsOf(map[Differences]bool{
@@ -193,7 +196,7 @@ func (p *planner) hasTokens(s *Step, old *unstructured.Unstructured) bool {
 		return Text(old, "type") == accountToken
 	}
 	wentWithPods := s.Object.Name == "default" && p.selected[s.KeyHistory].isCascaded()
-	return s.Is("serviceaccounts") && !wentWithPods
+	return s.Is(serviceAccounts) && !wentWithPods
 }
 
 // hasOldUID says whether a field that is no owner reference has the UID of an object that comes back.

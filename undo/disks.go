@@ -8,8 +8,6 @@ import (
 	"math"
 	"reflect"
 	"slices"
-	"strconv"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -111,9 +109,8 @@ func (d *disks) read() error {
 		}
 		one := &disk{KeyHistory: h, volume: h.Object.Name}
 		if h.Is(PVCs) {
-			owner := metav1.GetControllerOfNoCopy(o)
 			one.volume = Text(o, "spec", "volumeName")
-			one.isEphemeral = owner != nil && KindOf(*owner) == podKind
+			one.isEphemeral = isEphemeral(o)
 		}
 		if err := d.add(one); err != nil {
 			return err
@@ -151,7 +148,7 @@ func (d *disks) add(one *disk) error {
 		if err != nil {
 			return err
 		}
-		if mounts(pod, one.Object.Name) {
+		if edgesOf(h, pod).has(one.ID()) {
 			for _, uid := range append(d.existing.ancestors(h), h.Last().uid) {
 				d.held[uid] = append(d.held[uid], one)
 			}
@@ -169,11 +166,10 @@ func (d *disks) isEndangered(one *disk) (bool, error) {
 	return volume != nil && !IsRetained(volume), err
 }
 
-func mounts(pod *unstructured.Unstructured, pvc string) bool {
-	return slices.ContainsFunc(items(pod, "spec", "volumes"), func(volume map[string]any) bool {
-		name, _, _ := unstructured.NestedString(volume, "persistentVolumeClaim", "claimName")
-		return name == pvc
-	})
+// isEphemeral says whether a PVC lives only as long as one Pod.
+func isEphemeral(pvc *unstructured.Unstructured) bool {
+	owner := metav1.GetControllerOfNoCopy(pvc)
+	return owner != nil && KindOf(*owner) == podKind
 }
 
 // dataLossRisk says how a step could end in a deleted disk, or nothing.
@@ -207,7 +203,7 @@ func (d *disks) dataLossRisk(s *Step) (string, error) {
 	case s.Is(PVs) && IsRetained(now) && !IsRetained(target) && !d.names(s.KeyHistory):
 		lost = []*disk{{KeyHistory: s.KeyHistory}}
 	case s.Is(StatefulSets):
-		lost = slices.DeleteFunc(slices.Clone(d.pvcs), func(pvc *disk) bool { return !scalesAway(target, pvc.Object) })
+		lost = slices.DeleteFunc(slices.Clone(d.pvcs), func(pvc *disk) bool { return !scalesAway(target, pvc.ID()) })
 	case endsPods && s.IsCustom():
 		lost = slices.DeleteFunc(slices.Clone(d.below[uid]), func(one *disk) bool { return one.isOlder() || one.isEphemeral })
 	}
@@ -229,19 +225,8 @@ func (h *KeyHistory) isOlder() bool {
 }
 
 // scalesAway says whether a StatefulSet deletes a PVC, because the PVC's Pod is not among its replicas.
-func scalesAway(set *unstructured.Unstructured, pvc registry.Key) bool {
-	if pvc.Namespace != set.GetNamespace() || Text(set, "spec", "persistentVolumeClaimRetentionPolicy", "whenScaled") != "Delete" {
-		return false
-	}
-	first, _, _ := unstructured.NestedInt64(set.Object, "spec", "ordinals", "start")
-	count, _, _ := unstructured.NestedInt64(set.Object, "spec", "replicas")
-	return slices.ContainsFunc(items(set, "spec", "volumeClaimTemplates"), func(template map[string]any) bool {
-		name, _, _ := unstructured.NestedString(template, "metadata", "name")
-		digits, isOwn := strings.CutPrefix(pvc.Name, name+"-"+set.GetName()+"-")
-		ordinal, err := strconv.ParseInt(digits, 10, 64)
-		isOutside := ordinal < first || ordinal >= first+count
-		return isOwn && err == nil && isOutside
-	})
+func scalesAway(set *unstructured.Unstructured, pvc ID) bool {
+	return Text(set, "spec", "persistentVolumeClaimRetentionPolicy", "whenScaled") == "Delete" && claimsOf(set).isSpare(pvc)
 }
 
 // guardAdopted holds back the deletion of a new owner that would take an older object with it.

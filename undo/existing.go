@@ -19,6 +19,7 @@ type existing struct {
 	all     []*KeyHistory // in the order of their keys
 	byUID   map[types.UID]*KeyHistory
 	byName  map[string]*KeyHistory // those without a namespace
+	byID    map[ID]*KeyHistory
 	byKind  map[Reference]*KeyHistory
 	byOwner map[types.UID][]*KeyHistory
 }
@@ -32,11 +33,13 @@ type Reference struct {
 func newExisting(objects *Objects) *existing {
 	e := &existing{
 		objects: objects, byUID: map[types.UID]*KeyHistory{}, byName: map[string]*KeyHistory{}, byKind: map[Reference]*KeyHistory{}, byOwner: map[types.UID][]*KeyHistory{},
+		byID: map[ID]*KeyHistory{},
 	}
 	histories := map[string]*KeyHistory{}
 	maps.Copy(histories, objects.Related)
 	for key, h := range objects.Histories {
-		if !h.Last().Withheld { // after a gap in the history, only the name of its successor may be known
+		// After a gap in the history, only the name of a successor may be known. A backup does not tell what exists.
+		if !h.Last().Withheld && !h.Last().Assumed {
 			histories[key] = h
 		}
 	}
@@ -46,6 +49,7 @@ func newExisting(objects *Objects) *existing {
 			continue
 		}
 		e.all = append(e.all, h)
+		e.byID[h.ID()] = h
 		e.byKind[Reference{last.Kind().GroupKind(), h.Object.Namespace, h.Object.Name}] = h
 		if last.uid != "" {
 			e.byUID[last.uid] = h

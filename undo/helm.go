@@ -49,7 +49,7 @@ func (p *planner) release(h *KeyHistory, v *Version) (name string, isDeployed bo
 func (p *planner) wentWithRelease(d *deletion, o *unstructured.Unstructured) bool {
 	namespace, name := nature.HelmRelease(o)
 	return name != "" && slices.ContainsFunc(p.histories, func(h *KeyHistory) bool {
-		isRecord := h.Object.Namespace == namespace && strings.HasPrefix(h.Object.Name, "sh.helm.release.v1."+name+".v")
+		isRecord := h.Object.Namespace == namespace && strings.HasPrefix(h.Object.Name, RecordPrefix(name))
 		if !isRecord {
 			return false
 		}

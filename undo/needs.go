@@ -5,6 +5,7 @@ package undo
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -12,6 +13,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+
+	"keelson.io/keelson/undo/nature"
 )
 
 // A plan is only as good as what was read for it. The caller reads the objects that the arguments cover, and then what
@@ -23,6 +26,13 @@ type Past struct {
 	Contents []Area
 	// Dependents is where deleted owners may have had theirs, or nil.
 	Dependents *Area
+	// Deployers are the marks of the deleted deployers. The deleted objects that have one of these are in Dependents.
+	Deployers []ID
+	// Needed are the objects that others need, and whose deletions have not been searched for. Claims has the
+	// beginnings of the names of the StatefulSets' PVCs.
+	Needed, Claims []ID
+	// Workloads are the namespaces whose existing workloads belong into Objects.Related. An empty one stands for all.
+	Workloads []string
 	// Containers says that objects were deleted, which may need their namespaces and CRDs. Volumes says that PVCs were.
 	Containers, Volumes bool
 	// Missing are contents that only a backup can have.
@@ -45,33 +55,129 @@ type MissingContent struct {
 // PastNeeds returns what a plan needs of the past.
 func PastNeeds(objects *Objects, scope Scope) Past {
 	p := newPlanner(objects, scope)
-	past := Past{Containers: len(p.selected) > 0, Missing: p.missingContents()}
+	p.selectNeeds(p.possibleEdges)
+	past := Past{Containers: len(p.selected) > 0, Missing: p.missingContents(), Workloads: p.namespacesOfWorkloads()}
+	past.Needed, past.Claims = p.unsearchedNeeds()
 	for _, d := range p.selected {
 		past.Volumes = past.Volumes || d.Is(PVCs)
 	}
-	if p.IsWide() { // it has all that its namespace had
+	if p.IsWide() && p.Namespace == "" { // it has all that was deleted
 		return past
 	}
-	for _, t := range p.Targets {
-		if t.Resource == Namespaces && t.Name != "" && p.looksInto(t.Name) {
-			past.Contents = append(past.Contents, Area{Namespace: t.Name})
+	past.Contents = p.areasOfContents()
+	if !p.IsWide() {
+		past.Dependents = p.areaOfDependents()
+	}
+	for _, h := range p.histories {
+		if d := p.selected[h]; d != nil {
+			past.addDeployer(d, p.deploysAs(d))
 		}
 	}
-	containers := slices.Clone(p.asked)
-	for _, h := range p.histories { // a namespace may also have gone with its owner
-		if d := p.selected[h]; d != nil && d.isContainer() && !p.covers(h) {
+	return past
+}
+
+// addDeployer asks for the objects of a deleted object with some marks. They may be anywhere in the cluster.
+func (past *Past) addDeployer(d *deletion, names []ID) {
+	if len(names) == 0 {
+		return
+	}
+	past.Deployers = append(past.Deployers, names...)
+	after := max(d.earliestStart()-1, 1)
+	if past.Dependents != nil {
+		after = min(after, past.Dependents.After)
+	}
+	past.Dependents = &Area{After: after}
+}
+
+// areasOfContents returns where the namespaces and CRDs that come back had their objects.
+func (p *planner) areasOfContents() (areas []Area) {
+	for _, t := range p.Targets {
+		if t.Resource == Namespaces && t.Name != "" && p.looksInto(t.Name) {
+			areas = append(areas, Area{Namespace: t.Name})
+		}
+	}
+	var containers []*deletion
+	if !p.IsWide() { // otherwise it has all that its own namespace had
+		containers = slices.Clone(p.asked)
+	}
+	for _, h := range p.histories { // a namespace may also have gone with its owner or its deployer
+		if d := p.selected[h]; d != nil && d.isContainer() && !p.covers(h) && (!p.IsWide() || d.deployer != nil) {
 			containers = append(containers, d)
 		}
 	}
 	for _, d := range containers {
 		if d.Is(Namespaces) {
-			past.Contents = append(past.Contents, Area{Namespace: d.Object.Name, After: d.emptiedAfter()})
+			areas = append(areas, Area{Namespace: d.Object.Name, After: d.emptiedAfter()})
 		} else if d.Is(CRDs) {
-			past.Contents = append(past.Contents, Area{Resource: d.Object.Name, After: d.emptiedAfter()})
+			areas = append(areas, Area{Resource: d.Object.Name, After: d.emptiedAfter()})
 		}
 	}
-	past.Dependents = p.areaOfDependents()
-	return past
+	return areas
+}
+
+// possibleNeeds returns the objects that the subjects may need, each once.
+func (p *planner) possibleNeeds(counts func(subject) bool) (all, claims []ID) {
+	isListed := map[ID]bool{}
+	for _, s := range p.subjects() {
+		if !counts(s) {
+			continue
+		}
+		for _, e := range p.possibleEdges(s) {
+			for _, n := range e.needs {
+				isClosed := n.Resource == Secrets && p.SecretsAreClosed
+				if !isListed[n.ID] && !isClosed && !p.Excludes(n.absent()) {
+					isListed[n.ID] = true
+					all = append(all, n.ID)
+				}
+			}
+			if e.claims != nil {
+				for _, prefix := range e.claims.prefixes {
+					claims = append(claims, ID{PVCs, e.claims.namespace, prefix})
+				}
+			}
+		}
+	}
+	return all, claims
+}
+
+// unsearchedNeeds returns Past.Needed and Past.Claims. A wide command has searched its own namespace.
+func (p *planner) unsearchedNeeds() (needed, claims []ID) {
+	needed, claims = p.possibleNeeds(func(subject) bool { return true })
+	isSearched := func(id ID) bool { return p.IsWide() && slices.Contains([]string{"", id.Namespace}, p.Namespace) }
+	needed = slices.DeleteFunc(needed, func(id ID) bool { return p.byID[id] != nil || isSearched(id) })
+	return needed, slices.DeleteFunc(claims, isSearched)
+}
+
+// namespacesOfWorkloads returns Past.Workloads. The workloads that nothing has happened to matter only where the plan may
+// not put right what they need, or where it must know the deployment tools.
+func (p *planner) namespacesOfWorkloads() []string {
+	namespaces := map[string]bool{}
+	isWorkloadType := func(t Target) bool { return t.Name == "" && slices.Contains(Workloads, t.Resource) }
+	coversLiving := p.IsWide() || (p.Reverts && slices.ContainsFunc(p.Targets, isWorkloadType))
+	if coversLiving && p.Manager == "" && (p.SecretsAreClosed || !p.IsWide()) {
+		namespaces[p.Namespace] = true
+	}
+	for _, h := range p.histories {
+		if h.Object.Namespace != "" && !p.names(h) && p.isInDoubt(h) {
+			namespaces[h.Object.Namespace] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(namespaces))
+}
+
+// isInDoubt says whether the workloads of an object's namespace may tell what should become of the object.
+func (p *planner) isInDoubt(h *KeyHistory) bool {
+	n := h.natureOf(h.lastReadable())
+	mayBeDeployed := h.IsCustom() && n == nature.Unproven
+	if !h.mayBeNeeded() && !mayBeDeployed {
+		return false
+	}
+	d := p.selected[h]
+	if d == nil {
+		isFiltered := p.IsWide() && p.Labels != nil && len(p.byHistory[h]) > 0
+		return isFiltered || p.isChanged(h)
+	}
+	return d.existsAgain() || (n != nature.Declared && !d.isCascaded())
 }
 
 func (p *planner) areaOfDependents() (area *Area) {
@@ -149,22 +255,32 @@ type Present struct {
 	Records map[*KeyHistory]time.Time
 	// Deleted asks whether the cluster is still deleting some objects, if the source can't tell.
 	Deleted []*KeyHistory
-	// Incident is the first write that the plan may undo, if a step may start a program. It asks for the custom
-	// resources, namespaces and CRDs whose deletions have been pending since Nearby before that.
+	// Incident is the first write that the plan may undo, if a step may start a program or has a deployer. It asks for
+	// the custom resources, namespaces and CRDs whose deletions have been pending since Nearby before that.
 	Incident *Version
 	// Owners asks for Objects.Hidden, if some types are closed. It has the revision from which on dependents count.
 	Owners map[types.UID]int64
 	// Volumes says that deleted PVCs may get their PVs back.
 	Volumes bool
+	// Needed are the objects that the plan's objects need. Those that are not added count as missing.
+	Needed []ID
+	// Closed has the Secrets and the releases whose live metadata take the place of a past that the user may not read.
+	Closed []ID
+	// Workloads is as in Past.
+	Workloads []string
+	// Rivals are the objects whose dependents belong into Objects.Related.
+	Rivals []*KeyHistory
 }
 
 // PresentNeeds returns what a plan needs of the present. For each pending deletion, it also needs what the object
 // owns, and the pending deletions in it.
 func PresentNeeds(objects *Objects, scope Scope) Present {
 	p := newPlanner(objects, scope)
+	p.selectNeeds(p.possibleEdges)
 	changed := p.changed()
 	needs := Present{Disks: len(changed) > 0, Areas: map[Area]bool{}, Converted: map[*KeyHistory]*Version{}}
 	needs.Records = p.recordsWithEarlierMarks()
+	p.askForGraph(&needs, changed)
 	var firsts []*Version
 	var mayStart, hasStatus, hasPVC bool
 	containers := map[string]bool{}
@@ -185,12 +301,13 @@ func PresentNeeds(objects *Objects, scope Scope) Present {
 		p.askForAutoscalers(needs.Areas, d.KeyHistory)
 		if p.hadStatus(d) {
 			needs.Areas[Area{Namespace: d.Object.Namespace, Resource: PVCs}] = true
+			needs.Workloads = append(needs.Workloads, d.Object.Namespace)
 			hasStatus = true
 		}
 		hasPVC = hasPVC || d.Is(PVCs)
 		isHeldPVC := d.Is(PVCs) && d.IsPending()
 		needs.Disks = needs.Disks || d.Is(StatefulSets) || isHeldPVC
-		mayStart = mayStart || d.mayStartProgram()
+		mayStart = mayStart || d.mayStartProgram() || len(d.lastChoice().known.Deployers()) > 0
 		firsts = append(firsts, d.start())
 	}
 	needs.Volumes = hasPVC
@@ -230,6 +347,41 @@ func PresentNeeds(objects *Objects, scope Scope) Present {
 		needs.Incident = slices.MinFunc(firsts, func(a, b *Version) int { return cmp.Compare(a.Revision, b.Revision) })
 	}
 	return needs
+}
+
+// askForGraph adds what the edges of the plan's objects lead to.
+func (p *planner) askForGraph(needs *Present, changed []*KeyHistory) {
+	needs.Needed, _ = p.possibleNeeds(func(s subject) bool { return !s.isBystander })
+	for h, d := range p.selected {
+		last := d.lastChoice().known
+		switch {
+		case last == nil || !last.readable:
+		case h.Is(PVCs) && p.volumeOf(h, last) != "":
+			needs.Needed = append(needs.Needed, h.ID(), ID{Resource: PVs, Name: p.volumeOf(h, last)})
+		case h.Is(roles):
+			needs.Areas[Area{Namespace: h.Object.Namespace, Resource: roleBindings}] = true
+		case h.Is(autoscalers):
+			if hpa, err := p.Load(h, last); err == nil && hasScaledToZero(hpa) {
+				needs.Objects = append(needs.Objects, targetOfAutoscaler(hpa))
+			}
+		}
+	}
+	mayWrite := func(h *KeyHistory) bool { return p.selected[h] != nil || p.isChanged(h) }
+	for _, n := range p.closedNeeds(p.possibleEdges, mayWrite) {
+		needs.Closed = append(needs.Closed, n.ID)
+	}
+	needs.Rivals = p.possibleRivals(changed)
+	for _, h := range needs.Rivals {
+		needs.Areas[Area{Namespace: h.Object.Namespace, Resource: quotas}] = true
+	}
+	mayContain := func(h *KeyHistory) bool {
+		return h.at(h.Then) == nil && (h.IsCustom() || h.Is(Namespaces, CRDs)) && !h.IsDeployer() && h.natureOf(h.Last()) == nature.Declared
+	}
+	if p.Prunes && !p.IsConfined && slices.ContainsFunc(changed, mayContain) {
+		for _, resource := range []string{HelmReleases, Kustomizations, Applications} {
+			needs.Areas[Area{Resource: resource}] = true
+		}
+	}
 }
 
 // askForAutoscalers adds their area if an object may have been scaled since the point in time.

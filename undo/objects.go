@@ -30,6 +30,8 @@ const (
 	Pods         = "pods"
 	Services     = "services"
 	StatefulSets = "statefulsets.apps"
+
+	serviceAccounts = "serviceaccounts"
 )
 
 // The API groups with rules of their own.
@@ -57,6 +59,15 @@ type Objects struct {
 	// SecretsAreCrowded says that the history has lost the content of Secrets early, because they took too much space.
 	SecretsAreCrowded bool
 
+	// PastIsShort has the resources of needed objects whose deletions the history may have lost.
+	PastIsShort map[string]bool
+	// PresentIsUnknown says that the source is a backup, and that no cluster was asked what exists.
+	PresentIsUnknown bool
+	// Point is the point in time. It is set if Present.Closed asks for something.
+	Point Point
+
+	edges map[*Version]*edges
+
 	// The rest says what the history service keeps from the user.
 
 	// Hidden has the closed types that some of Present.Owners have owned.
@@ -70,6 +81,13 @@ type Objects struct {
 	// ClosedKinds has the kinds of those Present.Objects, and of those owners of disks, that were not looked for.
 	ClosedKinds                      map[schema.GroupKind]bool
 	SecretsAreClosed, DisksAreClosed bool
+}
+
+// Point is the point in time of a whole plan, for the objects that have no history.
+type Point struct {
+	Revision, Seconds int64
+	// Until is the revision of the incident's end, or 0.
+	Until int64
 }
 
 // KeyHistory has the known versions of a key, from the oldest.
@@ -117,6 +135,7 @@ type Version struct {
 	kind     unique.Handle[metav1.TypeMeta]
 	uid      types.UID
 	owners   []types.UID
+	marks    unique.Handle[marks]
 }
 
 // Backup is a snapshot, or a part of the WAL archive.
@@ -134,15 +153,11 @@ func (v *Version) Describe(k registry.Key, o *metav1.PartialObjectMetadata) {
 	v.kind = unique.Make(o.TypeMeta)
 	v.nature = nature.Of(k.Group, k.Resource, o)
 	v.deleting = o.DeletionTimestamp != nil
-	v.marked = IsMarked(o)
+	v.marked = o.DeletionTimestamp != nil || isUninstalled(o.Labels)
+	v.marks = unique.Make(marksOf(o))
 	for _, owner := range o.OwnerReferences {
 		v.owners = append(v.owners, owner.UID)
 	}
-}
-
-// IsMarked says whether Kubernetes or Helm has begun to delete an object.
-func IsMarked(o *metav1.PartialObjectMetadata) bool {
-	return o.DeletionTimestamp != nil || isUninstalled(o.Labels)
 }
 
 // Kind returns the kind of a version's object. It is empty if the content can't be read.

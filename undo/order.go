@@ -22,10 +22,15 @@ var (
 	workloadStage = manifest.Order("apps", "deployments") * stagesPerOrder
 	// statusStage lies between the Secrets, which a custom resource may need, and the first Pods.
 	statusStage = manifest.Order("", Pods)*stagesPerOrder - stagesPerOrder/2
+	// DeployerStage is that of the deployers. They come after all other creations and reverts.
+	DeployerStage = 100 * stagesPerOrder
 )
 
 // stageOf returns the stage of an object that has no owners.
 func (p *planner) stageOf(h *KeyHistory) int {
+	if h.IsDeployer() {
+		return DeployerStage
+	}
 	if p.precedesWorkloads(h) {
 		return statusStage
 	}
@@ -35,13 +40,15 @@ func (p *planner) stageOf(h *KeyHistory) int {
 // precedesWorkloads says whether an object comes before any workload, which may be its operator. That holds for all
 // custom resources of a plan that restores a status, because they may own each other.
 func (p *planner) precedesWorkloads(h *KeyHistory) bool {
-	return len(p.RestoreStatus) > 0 && h.IsCustom()
+	return len(p.RestoreStatus) > 0 && h.IsCustom() && !h.IsDeployer()
 }
 
-func (h *KeyHistory) isWorkload() bool {
-	return h.Is(Pods, "replicationcontrollers", "deployments.apps", StatefulSets, "daemonsets.apps", "replicasets.apps",
-		"jobs.batch", "cronjobs.batch")
+// Workloads are the built-in resources whose objects have Pods.
+var Workloads = []string{
+	Pods, "replicationcontrollers", "deployments.apps", StatefulSets, "daemonsets.apps", "replicasets.apps", "jobs.batch", "cronjobs.batch",
 }
+
+func (h *KeyHistory) isWorkload() bool { return h.Is(Workloads...) }
 
 // mayStartPods says whether an object is a workload, or may be one.
 func (h *KeyHistory) mayStartPods() bool { return h.isWorkload() || h.IsCustom() }
@@ -51,6 +58,9 @@ func (p *planner) orderChange(c *change) {
 	c.Stage = manifest.Order(c.Object.Group, c.Object.Resource) * stagesPerOrder
 	if c.Stage == workloadStage && !c.isWorkload() { // a Pod may read a custom resource, too
 		c.Stage--
+	}
+	if c.IsDeployer() {
+		c.Stage = DeployerStage
 	}
 	for _, ref := range c.target.GetOwnerReferences() {
 		if p.restoredUIDs[ref.UID] && !HasOwner(c.now, ref) {
@@ -81,37 +91,7 @@ func (p *Plan) Inputs() []*Step {
 	return slices.DeleteFunc(open, func(s *Step) bool { return s.Action != Revert || s.Stage >= workloadStage })
 }
 
-// ReadsAny says whether a step writes a workload that contains the name of one of some objects.
-func (s *Step) ReadsAny(others []*Step) bool {
-	if len(others) == 0 || s.Action == Prune || !s.mayStartPods() {
-		return false
-	}
-	wanted, err := s.Wanted()
-	if err != nil {
-		return false // its write reports that
-	}
-	delete(wanted.Object, "metadata")
-	texts := map[string]bool{}
-	eachText(wanted.Object, func(text string) { texts[text] = true })
-	return slices.ContainsFunc(others, func(other *Step) bool {
-		return texts[other.Object.Name] && s.isInReachOf(other.KeyHistory)
-	})
-}
-
 // isInReachOf says whether two objects can refer to each other by their names alone.
 func (h *KeyHistory) isInReachOf(other *KeyHistory) bool {
 	return h.Object.Namespace == other.Object.Namespace || h.Object.Namespace == "" || other.Object.Namespace == ""
-}
-
-// BreaksWorkload says whether the plan has a workload that names an object whose step can't be done. The workload would
-// start with the wrong content, or give up its running Pods. A new workload that only misses an object waits for it.
-func (p *Plan) BreaksWorkload() bool {
-	troubles := slices.DeleteFunc(slices.Clone(p.Steps), func(s *Step) bool { return !s.Trouble || s.Pending != nil })
-	wrong := slices.DeleteFunc(slices.Clone(troubles), func(s *Step) bool { return s.Action != Revert })
-	return slices.ContainsFunc(p.Open(), func(s *Step) bool {
-		if s.Action == Create {
-			return s.ReadsAny(wrong)
-		}
-		return s.ReadsAny(troubles)
-	})
 }

@@ -48,18 +48,18 @@ func TestWhatAWorkloadReadsComesFirst(t *testing.T) {
 
 func TestARevertedSecretDoesNotWaitForItsOwner(t *testing.T) {
 	plan := wantOrder(t, []string{
-		"put deploy/web {spec: {secret: login}}", "put secret/login owner=deploy/web", "point",
+		"put deploy/web" + reading("secret/login"), "put secret/login owner=deploy/web", "point",
 		"put secret/login {metadata: {ownerReferences: null}, data: {a: bad}}", "del deploy/web",
 	}, "revert", "login", "web")
 	web, login := plan.Steps[0], plan.Steps[1]
-	if login.Owners["uid-1"] != web || !web.ReadsAny([]*Step{login}) || login.ReadsAny([]*Step{web}) {
+	if login.Owners["uid-1"] != web || !web.Needs(login) || login.Needs(web) {
 		t.Errorf("the Secret has the owners %v, or the wrong step reads the other", login.Owners)
 	}
 }
 
 func TestNoWorkloadStartsWithASecretThatStaysWrong(t *testing.T) {
 	scenario := []string{
-		"put secret/login", "put deploy/web {spec: {secret: login}}", "put deploy/other", "point",
+		"put secret/login", "put deploy/web" + reading("secret/login"), "put deploy/other", "point",
 		"put secret/login {data: {a: bad}}", "forget secret/login", "del deploy/web deploy/other",
 	}
 	const lost = "failed secret/login..."

@@ -150,17 +150,15 @@ func (p *Plan) Starts() []*Step {
 
 // findPending adds the pending deletions that the plan does not undo, but that wait for a program and matter to it.
 func (p *planner) findPending() {
-	steps := map[*KeyHistory]*Step{}
 	ending := map[string]bool{}
 	for _, s := range p.plan.Steps {
-		steps[s.KeyHistory] = s
 		if s.Pending != nil {
 			ending[s.Name()] = true
 		}
 	}
 	mayFinish := p.mayFinish()
 	for _, h := range p.existing.all {
-		s := steps[h]
+		s := p.steps[h.ID()]
 		isListed := s != nil && s.Pending != nil
 		// Whoever excludes a namespace or a type has not decided about this object, and may not know of it.
 		isAccepted := slices.Contains(p.Exclude, h.target())
@@ -171,6 +169,8 @@ func (p *planner) findPending() {
 		switch containers := h.containers(); {
 		case ending[containers[0]], ending[containers[1]]:
 			note = "it blocks the deletion of its namespace or its CRD"
+		case p.deploysRestored(h):
+			note = "its finalizer would delete the objects that the plan restores. If that is harmless, pass --exclude " + h.Name()
 		case mayFinish(h):
 			note = "the plan does not restore this object, but may start its controller, which would finish the deletion. " +
 				"If that is harmless, pass --exclude " + h.Name()
@@ -179,6 +179,7 @@ func (p *planner) findPending() {
 		}
 		if s == nil {
 			s = &Step{KeyHistory: h, objects: p.Objects, First: h.Last()}
+			p.steps[h.ID()] = s
 			p.plan.Steps = append(p.plan.Steps, s)
 		}
 		s.Outcome = Outcome{}
@@ -187,22 +188,33 @@ func (p *planner) findPending() {
 	}
 }
 
-// mayFinish returns a test for whether the plan may finish a pending deletion of the same incident. An operator is
-// often in another namespace than its custom resources, so these count in every namespace. Other objects count only in
-// a namespace where the plan may start a controller.
-func (p *planner) mayFinish() func(*KeyHistory) bool {
-	namespaces := map[string]bool{}
-	for _, s := range p.plan.Starts() {
-		namespaces[s.Object.Namespace] = true
+// deploysRestored says whether an object is a deployer whose marks are on an object that the plan creates.
+func (p *planner) deploysRestored(h *KeyHistory) bool {
+	if !h.IsDeployer() {
+		return false
 	}
-	if len(namespaces) == 0 {
+	names := p.namesOfDeployer(h, h.Last())
+	return slices.ContainsFunc(p.plan.Open(), func(s *Step) bool {
+		return s.Action == Create && slices.ContainsFunc(s.Base.Deployers(), func(id ID) bool { return slices.Contains(names, id) })
+	})
+}
+
+// mayFinish returns a test for whether the plan may finish a pending deletion of the same incident. An object counts in
+// a namespace where the plan may start a controller. An operator is often in another namespace than its custom
+// resources, so these also count if a workload of the plan may change them.
+func (p *planner) mayFinish() func(*KeyHistory) bool {
+	starts := p.plan.Starts()
+	if len(starts) == 0 {
 		return func(*KeyHistory) bool { return false }
 	}
 	first := slices.MinFunc(p.plan.Open(), func(a, b *Step) int { return cmp.Compare(a.First.Revision, b.First.Revision) }).First
 	since := time.Unix(max(first.Seconds, 0), 0).Add(-Nearby)
 	return func(h *KeyHistory) bool {
-		isInReach := h.IsCustom() || namespaces[h.Object.Namespace]
-		return isInReach && p.isOfIncident(h, since)
+		isBeside := func(s *Step) bool { return s.Object.Namespace == h.Object.Namespace }
+		if !p.isOfIncident(h, since) {
+			return false
+		}
+		return slices.ContainsFunc(starts, isBeside) || (h.IsCustom() && p.mayStartControllerOf(h, starts))
 	}
 }
 
@@ -223,7 +235,7 @@ func (p *planner) isOfIncident(h *KeyHistory, since time.Time) bool {
 		container := p.existing.byName[name]
 		return container != nil && container.IsPending()
 	})
-	n := h.natureOf(h.Last())
+	n := p.natureAt(h, h.Last())
 	isRecordInScope := n == nature.Unproven && p.selected[h] != nil
 	if n != nature.Declared && !losesContainer && !isRecordInScope {
 		return false

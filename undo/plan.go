@@ -23,15 +23,26 @@ func Make(objects *Objects, scope Scope) *Plan {
 	maps.Copy(p.unreadable, objects.Unreadable)
 	p.replicaPaths.Clear() // the selection has not known the CRDs
 	p.findAutoscalers()
+	p.selectNeeds(p.plannedEdges)
 	p.planCreations()
 	p.planChanges()
+	for _, s := range p.plan.Steps {
+		p.steps[s.ID()] = s
+	}
+	p.guardClosedSecrets()
+	p.linkSteps()
 	p.guardHelmRecords()
 	p.guardDisks()
 	p.guardAdopted()
+	p.guardDeployers()
 	p.guardConflicts()
+	p.guardNeeded()
 	p.guardConfined()
+	p.guardPrerequisites()
+	p.findRivals()
 	p.findPending()
 	p.noteNewerRevisions()
+	p.noteIdleWorkloads()
 	p.findDifferencesOfCreations()
 	p.askAboutAccess()
 	p.askAboutStatus()
@@ -48,10 +59,19 @@ type planner struct {
 	*deletions
 	plan *Plan
 
-	histories []*KeyHistory // in the order of their keys
+	// histories are in the order of their keys. So are the known ones, which add the related objects.
+	histories, known []*KeyHistory
+	byID             map[ID]*KeyHistory
+	byArea           map[Area][]*KeyHistory
+	// tools are the deployment tools that only the graph shows.
+	tools map[tool]bool
 	// asked are the deletions that the arguments cover, and selected those that the plan looks at.
 	asked    []*deletion
 	selected map[*KeyHistory]*deletion
+	// needed are the selected deletions of objects that others need.
+	needed map[*KeyHistory]bool
+	// steps has those of the plan, once they are all made.
+	steps map[ID]*Step
 	// creations has the step of each selected deletion that was planned.
 	creations map[*KeyHistory]*Step
 	// restoredUIDs has the old UIDs of the objects that come back. The steps themselves change as they are carried out.
@@ -59,8 +79,8 @@ type planner struct {
 	existing     *existing
 	// unreadable adds to Objects.Unreadable the areas with an object that can't be decoded.
 	unreadable map[Area]bool
-	// autoscaled has the name of each workload's autoscaler, and replicaPaths the results of replicasOf by resource.
-	autoscaled   map[Reference]string
+	// autoscaled has each workload's autoscaler, and replicaPaths the results of replicasOf by resource.
+	autoscaled   map[Reference]*unstructured.Unstructured
 	replicaPaths sync.Map
 }
 
@@ -68,11 +88,34 @@ func newPlanner(objects *Objects, scope Scope) *planner {
 	p := &planner{
 		Objects: objects, Scope: scope, plan: &Plan{Writers: map[string]time.Time{}},
 		histories: slices.SortedFunc(maps.Values(objects.Histories), byKey), selected: map[*KeyHistory]*deletion{}, creations: map[*KeyHistory]*Step{},
-		existing: &existing{}, unreadable: map[Area]bool{},
+		existing: &existing{}, unreadable: map[Area]bool{}, tools: map[tool]bool{}, needed: map[*KeyHistory]bool{}, steps: map[ID]*Step{},
 	}
+	p.plan.planner = p
+	p.index()
+	p.findTools()
 	p.deletions = findDeletions(p.histories)
 	p.selectDeleted()
 	return p
+}
+
+// index sets known, byID and byArea.
+func (p *planner) index() {
+	p.known = slices.Clone(p.histories)
+	for key, h := range p.Related {
+		if p.Histories[key] == nil {
+			p.known = append(p.known, h)
+		}
+	}
+	slices.SortFunc(p.known, byKey)
+	p.byID = map[ID]*KeyHistory{}
+	p.byArea = map[Area][]*KeyHistory{}
+	for _, h := range p.histories {
+		if h.mayBeNeeded() || h.Object.Group == RBACGroup {
+			area := Area{Namespace: h.Object.Namespace, Resource: h.Resource()}
+			p.byID[h.ID()] = h
+			p.byArea[area] = append(p.byArea[area], h)
+		}
+	}
 }
 
 // Plan says what becomes of each object.
@@ -97,6 +140,8 @@ type Plan struct {
 	// A plan for one field manager also says when each manager has last written, and how many writes have no manager.
 	Writers       map[string]time.Time
 	UnknownWrites int
+
+	planner *planner // for the verdict
 }
 
 // Stops says whether known trouble forbids the first write.
@@ -191,7 +236,8 @@ type Step struct {
 	Pending *Pending
 	// Question is set if the plan stops until the user has decided on this step.
 	Question Question
-	// RestoresStatus says that a custom resource is created with its old status.
+	// RestoresStatus says that a custom resource is created with its old status. A HelmRelease stays suspended until
+	// it has that status.
 	RestoresStatus bool
 
 	// Stage says when the object is created or reverted. Lower ones come first.
@@ -203,7 +249,11 @@ type Step struct {
 	InnerOwners map[types.UID]bool
 	// Rolling says that it is a workload in the middle of a rollout.
 	Rolling bool
+	// Rivals are the prunes that hold something that the object needs. Swaps says that they may be done first.
+	Rivals []*Step
+	Swaps  bool
 
+	links   []link
 	objects *Objects
 	wanted  func() (*unstructured.Unstructured, error)
 	volume  string // of a PVC
@@ -211,6 +261,10 @@ type Step struct {
 	// isEarlier says that the object comes back without its last changes.
 	isEarlier bool
 	conflict  bool
+	// isOnlyUnprinted says that --apply would restore a Secret whose manifest needs --reveal.
+	isOnlyUnprinted bool
+	// isForIdle says that the object is an autoscaler that had scaled its workload to zero.
+	isForIdle bool
 }
 
 // Now returns the object as it is, for a step that changes or deletes it.
@@ -238,7 +292,7 @@ func (s *Step) Wanted() (*unstructured.Unstructured, error) {
 	}
 	o, err := s.wanted()
 	if err == nil && s.Action == Create {
-		dropOrder(o)
+		dropOrders(s.KeyHistory, o)
 	}
 	return o, err
 }

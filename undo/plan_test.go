@@ -28,6 +28,9 @@ func checkWith(t *testing.T, scenario []string, change func(*Objects), want plan
 		objects := objectsOf(scenario...)
 		change(objects)
 		plan := Make(objects, scopeOf(line, scenario))
+		if !plan.Stops() {
+			plan.Judge()
+		}
 		var got []string
 		for _, s := range plan.Steps {
 			got = append(got, describe(s))

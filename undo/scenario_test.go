@@ -56,8 +56,23 @@ var scenarioTypes = map[string][3]string{
 	"role": {roles, RBACGroup + "/v1", "Role"}, "clusterrole": {clusterRoles, RBACGroup + "/v1", "ClusterRole"},
 	"rolebinding": {roleBindings, RBACGroup + "/v1", "RoleBinding"},
 	"app":         {"applications.argoproj.io", "argoproj.io/v1alpha1", "Application"},
-	"request":     {certificateRequests, "cert-manager.io/v1", "CertificateRequest"},
-	"pool":        {"pools.example.com", "example.com/v1", "Pool"}, "server": {"servers.example.com", "example.com/v1", "Server"},
+	"hr":          {HelmReleases, "helm.toolkit.fluxcd.io/v2", "HelmRelease"},
+	"ks":          {Kustomizations, "kustomize.toolkit.fluxcd.io/v1", "Kustomization"},
+	"ingress":     {ingresses, "networking.k8s.io/v1", "Ingress"}, "quota": {quotas, "v1", "ResourceQuota"},
+	"request": {certificateRequests, "cert-manager.io/v1", "CertificateRequest"},
+	"pool":    {"pools.example.com", "example.com/v1", "Pool"}, "server": {"servers.example.com", "example.com/v1", "Server"},
+}
+
+// reading returns the YAML of a workload whose Pods mount some objects. A "?" after an object makes it optional.
+func reading(objects ...string) string {
+	var volumes []string
+	for _, object := range objects {
+		object, isOptional := strings.CutSuffix(object, "?")
+		short, name, _ := strings.Cut(object, "/")
+		source := map[string]string{"secret": "secret: {secretName", "cm": "configMap: {name", "pvc": "persistentVolumeClaim: {claimName"}[short]
+		volumes = append(volumes, fmt.Sprintf("{name: %s, %s: %[1]s%[3]s}}", name, source, map[bool]string{true: ", optional: true"}[isOptional]))
+	}
+	return " {spec: {template: {spec: {containers: [], volumes: [" + strings.Join(volumes, ", ") + "]}}}}"
 }
 
 var scenarioBegins = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)

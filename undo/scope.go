@@ -15,7 +15,8 @@ import (
 
 // This file says which objects a command looks at. An object is not in the plan if:
 //
-//   - no argument covers it, and it was not deleted with an object that one covers: Has, selectWithCascade
+//   - no argument covers it, it was not deleted with an object that one covers, and no such object needs it: Has,
+//     selectWithCascade, and along.go
 //   - it was deleted before the point in time, or after --until: isInPeriod
 //   - it is the wrong one of several objects with its name: deletionOf
 //   - it lacks the labels of -l: hasLabels
@@ -208,7 +209,7 @@ func (p *planner) looksInto(namespace string) bool {
 }
 
 // selectWithCascade selects what was deleted with an object: the contents of a namespace or a CRD, and the dependents
-// of an owner. They need the labels of -l only if the object lacks them.
+// of an owner. They need the labels of -l only if the object lacks them. A deployer's objects never do.
 func (p *planner) selectWithCascade(d *deletion) {
 	isOnlyNamed := p.names(d.KeyHistory) && !p.hasLabels(d.KeyHistory)
 	for _, cascaded := range slices.Backward(p.cascadeOf(d)) { // of two with one name, the later one counts
@@ -220,6 +221,13 @@ func (p *planner) selectWithCascade(d *deletion) {
 		}
 		p.selected[cascaded.KeyHistory] = cascaded
 		p.selectWithCascade(cascaded)
+	}
+	for _, deployed := range slices.Backward(p.deployedBy(d)) {
+		if p.selected[deployed.KeyHistory] == nil && !p.isExcluded(deployed) {
+			deployed.deployer = d
+			p.selected[deployed.KeyHistory] = deployed
+			p.selectWithCascade(deployed)
+		}
 	}
 }
 
@@ -251,7 +259,7 @@ func (p *planner) deletionOf(h *KeyHistory) *deletion {
 	}
 	// A program has replaced its record before the mistake, which has taken the new one. A user who names the object
 	// means the one of the point in time.
-	isRecord := h.natureOf(first.lastChoice().known) != nature.Declared && !h.Is(PVCs)
+	isRecord := p.natureAt(h, first.lastChoice().known) != nature.Declared && !h.Is(PVCs)
 	if isRecord && !p.names(h) && !first.isCascaded() && last.isCascaded() {
 		return last
 	}

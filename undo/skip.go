@@ -59,16 +59,17 @@ func spared(n nature.Nature) skip {
 
 // whyNotCreated says why a deleted object stays deleted.
 func (p *planner) whyNotCreated(c *creation) skip {
-	if c.step.needed {
+	if c.step.needed && c.Is(Namespaces, CRDs, PVs) {
 		return skip{}
 	}
-	if !p.isAskedFor(c.deletion) {
+	if !p.isAskedFor(c.deletion) && !c.step.needed {
 		if why := p.whyOnlyOnRequest(c); why != (skip{}) {
 			return why
 		}
 	}
 	switch {
 	case c.Is(Secrets) && p.Manifests && !p.Reveal && !c.existsAgain():
+		c.step.isOnlyUnprinted = c.known != nil
 		return skip{reason: "Secrets are only printed with --reveal"}
 	case p.isDeletedAgainLater(c.deletion) && p.Reverts && !p.Force:
 		return skip{reason: "conflict: it was deleted after --until. To restore it anyway, pass --force", conflict: true}
@@ -149,7 +150,13 @@ func (p *planner) comesAlthoughYounger(c *creation) bool {
 	if isPrograms && p.wentWithRestored(c.deletion) {
 		return true
 	}
-	return c.hasCause(func(cause *deletion) bool { return p.isYounger(cause) && p.isAskedFor(cause) })
+	isNamed := func(cause *deletion) bool { return p.isYounger(cause) && p.isAskedFor(cause) }
+	for deployer := c.deployer; deployer != nil; deployer = deployer.deployer {
+		if isNamed(deployer) {
+			return true
+		}
+	}
+	return c.hasCause(isNamed)
 }
 
 // whyNotByItself has the reasons that an object itself gives. manifest.LeftOut reads them from its kind, its status and
@@ -159,7 +166,7 @@ func (p *planner) whyNotByItself(c *creation) skip {
 		return skip{}
 	}
 	controller := metav1.GetControllerOfNoCopy(c.object)
-	isDefaultAccount := c.Is("serviceaccounts") && c.Object.Name == "default"
+	isDefaultAccount := c.Is(serviceAccounts) && c.Object.Name == "default"
 	if isDefaultAccount && controller == nil && !p.Manifests {
 		return skip{} // kube-apiserver refuses Pods until it exists
 	}

@@ -30,7 +30,7 @@ func (p *planner) podsOf(owner *KeyHistory) (pods []*unstructured.Unstructured) 
 func (p *planner) deletedPVCs(pods ...*unstructured.Unstructured) (held []*KeyHistory) {
 	for _, h := range p.existing.all {
 		holds := func(pod *unstructured.Unstructured) bool {
-			return pod.GetNamespace() == h.Object.Namespace && mounts(pod, h.Object.Name)
+			return edgesOf(ID{Pods, pod.GetNamespace(), pod.GetName()}.absent(), pod).has(h.ID())
 		}
 		if h.IsPending() && h.Is(PVCs) && slices.ContainsFunc(pods, holds) {
 			held = append(held, h)

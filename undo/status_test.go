@@ -50,7 +50,7 @@ func TestAPVCThatIsBoundAgainHasData(t *testing.T) {
 	}{
 		{"Retain", "", []string{pvc, mayOverwrite + "the PVC shop/data", "stops"}},
 		{"Retain", " pv/a", []string{"create pv/a...", pvc, mayOverwrite + "the PVC shop/data", "stops"}},
-		{"Delete", " pv/a", []string{pvc, "create server/db"}},
+		{"Delete", " pv/a", []string{"create! pvc/data...its PV a no longer exists", "create server/db"}},
 	} {
 		check(t, []string{
 			crdWith("status: {}"), loadedServer, boundPVC, "put pv/a by=provisioner {spec: {persistentVolumeReclaimPolicy: " + c.policy + "}}",
@@ -69,5 +69,23 @@ func TestTheLastStatusComesBeforeAnyWorkload(t *testing.T) {
 	db := steps[slices.IndexFunc(steps, func(s *Step) bool { return s.RestoresStatus })]
 	if wanted := must(db.Wanted()); Text(wanted, "status", "loaded") != "done" || Text(wanted, "spec", "a") != "good" || db.Differences != 0 {
 		t.Errorf("the plan writes %v, with the differences %q", wanted, db.Differences.Names())
+	}
+}
+
+func TestAPVCOfAnotherObjectNeedsNoChoice(t *testing.T) {
+	asks := []string{mayOverwrite + "the PVC shop/data", "stops"}
+	for _, c := range []struct {
+		ties []string
+		want []string
+	}{
+		{[]string{"put deploy/web" + reading("pvc/data")}, []string{"create server/db"}},
+		{[]string{"put pool/a", "put pvc/data owner=pool/a"}, []string{"create server/db"}},
+		{[]string{"put pvc/data" + ofRelease}, []string{"create server/db"}},
+		{[]string{"put pvc/data" + ofRelease, "put server/db" + ofRelease}, asks},
+		{[]string{"put deploy/backup" + reading("pvc/data"), "put deploy/db owner=server/db" + reading("pvc/data")}, asks},
+		{[]string{"put deploy/db" + reading("pvc/data"), "put server/db finalizer=orphan", "mark server/db"}, asks},
+	} {
+		scenario := slices.Concat([]string{crdWith("status: {}"), loadedServer, boundPVC}, c.ties, []string{"del server/db"})
+		check(t, scenario, plans{"undelete server/db": c.want})
 	}
 }

@@ -49,6 +49,22 @@ func giveUpAddress(old *unstructured.Unstructured, service map[string]any, refus
 	return dropped
 }
 
+// giveWay removes from an object what it can do without, if that is the cause of a refusal. It says whether it did. A
+// Service that takes the place of a rival gets that rival's addresses.
+func giveWay(s *undo.Step, old, o *unstructured.Unstructured, refusal error) bool {
+	if s.Is(undo.Services) && !s.Swaps && giveUpAddress(old, o.Object, refusal) {
+		s.Note(newAddresses)
+		s.Differences |= undo.OtherAddress
+		return true
+	}
+	refs := o.GetOwnerReferences()
+	if unblock(s, refs, refusal) {
+		o.SetOwnerReferences(refs)
+		return true
+	}
+	return false
+}
+
 const newAddresses = "it has new addresses, because kube-apiserver rejected the old ones"
 
 // noteAddresses compares the addresses of a deleted Service with those of the one that has its name.

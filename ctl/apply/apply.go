@@ -21,7 +21,6 @@ import (
 	"keelson.io/keelson/ctl/kube"
 	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/undo"
-	"keelson.io/keelson/undo/fields"
 )
 
 // inFlight bounds the requests to kube-apiserver. A wider window gains little, and takes seats from the controllers.
@@ -59,7 +58,7 @@ type Applier struct {
 	progress *cli.Progress
 	advanced time.Time // when a task last succeeded
 	// altered has the fields that kube-apiserver has stored differently.
-	altered map[*undo.Step]fields.Set
+	altered map[*undo.Step]alteration
 }
 
 // Options say how an Applier writes.
@@ -122,7 +121,7 @@ func (a *Applier) awaitSchema(s *undo.Step, err error) error {
 func (a *Applier) begin(title string, objects int) {
 	a.progress = a.env.NewCount(title, int64(objects))
 	a.advanced = time.Now()
-	a.altered = map[*undo.Step]fields.Set{}
+	a.altered = map[*undo.Step]alteration{}
 }
 
 // end ends it.

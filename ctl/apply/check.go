@@ -5,15 +5,8 @@ package apply
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"slices"
-	"strings"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-
-	"keelson.io/keelson/ctl/kube"
 	"keelson.io/keelson/undo"
 )
 
@@ -36,17 +29,26 @@ func (a *Applier) Check(ctx context.Context, plan *undo.Plan) []*DryRunStep {
 	steps := plan.Open()
 	earlier := preparationOf(steps)
 	dryRuns := a.dryRun(ctx, plan, steps, func(d *DryRunStep, err error) error {
-		if !earlier.mayFix(d.step, err) {
-			return err
+		switch {
+		case d.Swaps && isRefusal(err):
+			d.Note("not checked, because it takes the place of " + namesOf(d.Rivals))
+		case earlier.mayCure(d.step, err):
+			d.needsRecheck = true
+			d.Note("not checked, because it depends on earlier steps that a dry run does not perform")
+		default:
+			return explainRivals(d.step, err)
 		}
-		d.needsRecheck = true
 		d.Result = d.Action.Done()
-		d.Note("not checked, because it depends on earlier steps that a dry run does not perform")
 		return nil
 	})
 	for _, d := range dryRuns {
-		if d.isAltered && earlier.admission { // the plan may put that webhook right
+		if d.isAltered && earlier.changesAdmissionOf(d.step) { // the plan may put that webhook right
 			d.needsRecheck = true
+		}
+	}
+	for _, d := range dryRuns { // they are in the order of the plan
+		if d.step.HoldBackWithoutPrerequisites() {
+			d.Outcome = d.step.Outcome
 		}
 	}
 	return dryRuns
@@ -89,9 +91,6 @@ func (a *Applier) dryRun(ctx context.Context, plan *undo.Plan, steps []*undo.Ste
 			if d.Action == undo.Create {
 				write = creator.create
 			}
-			if !dry.checkSecrets(ctx, &d.Step) {
-				return nil
-			}
 			switch err := write(ctx, &d.Step); {
 			case a.scope.IsConfined && isRefusedByRBAC(err):
 				d.NeedAdministrator("you lack a permission (" + oneLine(err) + ")")
@@ -105,7 +104,7 @@ func (a *Applier) dryRun(ctx context.Context, plan *undo.Plan, steps []*undo.Ste
 	dry.finish(ctx, tasks)
 	dry.end()
 	for _, d := range dryRuns {
-		d.isAltered = len(dry.alteredIn(&d.Step)) > 0
+		d.isAltered = len(dry.alteredIn(&d.Step).all) > 0
 		if d.Result == undo.Failed || d.NeedsAdministrator {
 			d.step.Outcome = d.Outcome
 		}
@@ -115,63 +114,6 @@ func (a *Applier) dryRun(ctx context.Context, plan *undo.Plan, steps []*undo.Ste
 	}
 	return dryRuns
 }
-
-// preparation is what the steps before the patches will have done.
-type preparation struct {
-	// created has the names of the objects that come back, and containers the namespaces and CRDs among them.
-	created    []string
-	containers map[string]bool
-	// changedCRDs has the resources whose CRDs change, and limited the namespaces whose labels or limits do.
-	changedCRDs, limited map[string]bool
-	// admission says that a webhook or a policy is changed or deleted.
-	admission bool
-}
-
-func preparationOf(steps []*undo.Step) *preparation {
-	p := &preparation{containers: map[string]bool{}, changedCRDs: map[string]bool{}, limited: map[string]bool{}}
-	for _, s := range steps {
-		switch {
-		case s.Action == undo.Create:
-			p.created = append(p.created, s.Object.Name)
-			p.containers[s.Name()] = s.Is(undo.Namespaces, undo.CRDs)
-		case s.Object.Group == undo.AdmissionGroup:
-			p.admission = true
-		case !isEarly(s):
-		case s.Is(undo.CRDs):
-			p.changedCRDs[s.Object.Name] = true
-		case s.Is(undo.Namespaces):
-			p.limited[s.Object.Name] = true
-		default:
-			p.limited[s.Object.Namespace] = true
-		}
-	}
-	return p
-}
-
-// mayFix says whether the earlier steps may end the refusal of a step.
-func (p *preparation) mayFix(s *undo.Step, refusal error) bool {
-	message := refusal.Error()
-	lacksCRD := errors.Is(refusal, kube.ErrNotServed) && p.containers[undo.CRDs+"/"+s.Resource()]
-	lacksNamespace := apierrors.IsNotFound(refusal) && p.containers[undo.Namespaces+"/"+s.Object.Namespace]
-	isByAdmission := strings.Contains(message, "webhook") || strings.Contains(message, "AdmissionPolicy")
-	switch {
-	case lacksCRD, lacksNamespace, p.changedCRDs[s.Resource()]:
-		return true
-	case isByAdmission && p.admission && s.Object.Group != undo.AdmissionGroup:
-		return true
-	case kube.IsTransient(refusal): // a server is down, and may come back
-		return slices.ContainsFunc(p.created, func(name string) bool { return name != s.Object.Name })
-	case apierrors.IsInvalid(refusal) && !isByAdmission:
-		return false
-	case apierrors.IsForbidden(refusal) && p.limited[s.Object.Namespace]:
-		return true
-	}
-	// As in: serviceaccount "app" not found
-	words := strings.FieldsFunc(strings.Replace(message, fmt.Sprintf("%q", s.Object.Name), "", 1), isNoPartOfName)
-	return slices.ContainsFunc(p.created, func(name string) bool { return slices.Contains(words, name) })
-}
-
-func isNoPartOfName(r rune) bool { return strings.ContainsRune(` "'/,()[]`, r) }
 
 // Adopt gives the steps the outcomes of their dry runs, for a command that writes nothing.
 func Adopt(dryRuns []*DryRunStep) {

@@ -5,7 +5,6 @@ package apply
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -83,22 +82,4 @@ func (c *creator) checkStatusRight(ctx context.Context, s *undo.Step, r kube.Res
 		return err
 	}
 	return nil
-}
-
-// checkSecrets ends a revert that would make a working workload need a Secret which is gone, and which the plan would
-// have restored if Secrets were open. It says whether the step goes on.
-func (a *Applier) checkSecrets(ctx context.Context, s *undo.Step) bool {
-	if !a.objects.SecretsAreClosed || !a.scope.IsWide() || !a.scope.Needs("", undo.Secrets) {
-		return true
-	}
-	for _, name := range s.RegainedSecrets() {
-		secret, err := a.Find(ctx, schema.GroupVersionKind{Version: "v1", Kind: "Secret"}, s.Object.Namespace, name)
-		switch {
-		case err != nil:
-			s.Note(fmt.Sprintf("it needs the Secret %s, which can't be looked up", name))
-		case secret == nil:
-			s.NeedAdministrator(fmt.Sprintf("it would need the Secret %s, which no longer exists", name))
-		}
-	}
-	return s.IsOpen()
 }

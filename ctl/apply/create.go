@@ -77,6 +77,8 @@ func (c *creator) create(ctx context.Context, s *undo.Step) error {
 	switch {
 	case err != nil:
 		return err
+	case c.DryRun() && s.Result == undo.Existed && !s.Trouble:
+		return c.readBack(ctx, s)
 	case c.DryRun():
 		return c.checkStatusRight(ctx, s, r, old)
 	case s.Is(undo.CRDs):
@@ -89,6 +91,11 @@ func (c *creator) create(ctx context.Context, s *undo.Step) error {
 		}
 	case s.Rolling && s.Is(undo.StatefulSets) && undo.IsUnfinished(live):
 		if err := c.resumeRollout(ctx, s, r, old); err != nil {
+			return err
+		}
+	}
+	if isSuspendedForStatus(s, r) && undo.IsUnfinished(live) {
+		if live, err = c.resume(ctx, s, r, old); err != nil {
 			return err
 		}
 	}
@@ -130,6 +137,10 @@ func (c *creator) createOrGet(ctx context.Context, s *undo.Step, r kube.Resource
 	if err != nil {
 		return nil, err
 	}
+	if isSuspendedForStatus(s, r) {
+		old = suspended(old)
+		o = suspended(o)
+	}
 	live, err := c.Create(ctx, r, o, undo.Undeleter)
 	if apierrors.IsInvalid(err) || apierrors.IsForbidden(err) {
 		// Admission and validation come first: an object that exists has used up its quota, or has its address.
@@ -137,10 +148,11 @@ func (c *creator) createOrGet(ctx context.Context, s *undo.Step, r kube.Resource
 			return c.existing(ctx, s, r, o, there)
 		}
 	}
-	for s.Is(undo.Services) && giveUpAddress(old, o.Object, err) {
-		s.Note(newAddresses)
-		s.Differences |= undo.OtherAddress
+	for giveWay(s, old, o, err) {
 		live, err = c.Create(ctx, r, o, undo.Undeleter)
+	}
+	if s.Is(undo.Pods) && apierrors.IsInvalid(err) && len(injectedIn(old)) > 0 {
+		return c.createWithoutInjected(ctx, s, r, old, o, err)
 	}
 	if apierrors.IsAlreadyExists(err) {
 		if live, err = c.Get(ctx, r, s.Object.Namespace, s.Object.Name); err == nil && live == nil {
@@ -244,7 +256,7 @@ func (c *creator) complete(ctx context.Context, s *undo.Step, r kube.Resource, o
 			}
 		}
 		if all := withOwners(live.GetOwnerReferences(), refs); len(all) > len(live.GetOwnerReferences()) {
-			if live, err = c.Patch(ctx, r, live, metadata("ownerReferences", all), undo.Undeleter); err != nil {
+			if live, err = c.setOwners(ctx, s, r, live, all, undo.Undeleter); err != nil {
 				return err
 			}
 		}

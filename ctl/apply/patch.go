@@ -22,6 +22,8 @@ import (
 // reverter is the field manager of the fields that revert has put back, unless another one had applied them.
 const reverter = "keelsonctl-revert"
 
+var errReplaced = errors.New("the object was not deleted, because another object with the same name has replaced it")
+
 // change patches or deletes the object of a step.
 func (a *Applier) change(ctx context.Context, s *undo.Step) error {
 	now, err := s.Now()
@@ -32,9 +34,12 @@ func (a *Applier) change(ctx context.Context, s *undo.Step) error {
 	if err != nil {
 		return err
 	}
-	if s.Action == undo.Prune {
-		err = a.prune(ctx, r, now)
-	} else {
+	switch {
+	case s.Action == undo.Prune && s.IsDeployer():
+		err = a.pruneDeployer(ctx, r, s)
+	case s.Action == undo.Prune:
+		err = a.delete(ctx, r, now)
+	default:
 		err = a.revert(ctx, r, s, now)
 	}
 	if err == nil {
@@ -43,10 +48,10 @@ func (a *Applier) change(ctx context.Context, s *undo.Step) error {
 	return err
 }
 
-func (a *Applier) prune(ctx context.Context, r kube.Resource, o *unstructured.Unstructured) error {
+func (a *Applier) delete(ctx context.Context, r kube.Resource, o *unstructured.Unstructured) error {
 	switch err := a.Delete(ctx, r, o); {
 	case apierrors.IsConflict(err):
-		return errors.New("the object was not deleted, because another object with the same name has replaced it")
+		return errReplaced
 	case apierrors.IsNotFound(err):
 		return nil
 	default:
@@ -118,7 +123,7 @@ func (a *Applier) referToOwners(ctx context.Context, s *undo.Step) error {
 	if live == nil {
 		return err // the read-back misses the object
 	}
-	if live, err = a.Patch(ctx, r, live, metadata("ownerReferences", withOwners(live.GetOwnerReferences(), back)), reverter); err != nil {
+	if live, err = a.setOwners(ctx, s, r, live, withOwners(live.GetOwnerReferences(), back), reverter); err != nil {
 		return err
 	}
 	return a.giveBack(ctx, r, s, live)
@@ -131,6 +136,7 @@ func (a *Applier) send(ctx context.Context, r kube.Resource, s *undo.Step, both 
 		return nil, err
 	}
 	target := both[1].DeepCopy()
+	resizes := s.Is(undo.Pods) && copyResources(target, both[0])
 	write := func() (*unstructured.Unstructured, error) {
 		if fields.SetsNull(both[0].Object, target.Object) { // in a merge patch, that would remove the field
 			return a.Update(ctx, r, target, reverter)
@@ -138,10 +144,11 @@ func (a *Applier) send(ctx context.Context, r kube.Resource, s *undo.Step, both 
 		return a.Patch(ctx, r, both[0], fields.MergePatch(both[0].Object, target.Object), reverter)
 	}
 	live, err := write()
-	for s.Is(undo.Services) && giveUpAddress(old, target.Object, err) {
-		s.Note(newAddresses)
-		s.Differences |= undo.OtherAddress
+	for giveWay(s, old, target, err) {
 		live, err = write()
+	}
+	if err == nil && resizes {
+		live, err = a.resize(ctx, r, live, both[1])
 	}
 	if err != nil {
 		return nil, err

@@ -23,20 +23,47 @@ import (
 // differences returns the fields in which an object of the cluster is not as wanted.
 func (a *Applier) differences(wanted, live *unstructured.Unstructured) (fields.Set, error) {
 	c, err := undo.Compare(wanted, live)
+	return a.differing(c), err
+}
+
+func (a *Applier) differing(c undo.Comparison) fields.Set {
 	if a.newer { // its defaults for unknown fields are no difference
-		return c.Differ.Where(func(p fields.Path) bool { return !c.Added.Touches(p) }), err
+		return c.Differ.Where(func(p fields.Path) bool { return !c.Added.Touches(p) })
 	}
-	return c.Differ, err
+	return c.Differ
+}
+
+// alteration has the fields that kube-apiserver has stored differently.
+type alteration struct {
+	// harmless are the annotations among them, and the fields that admission has added. Such a webhook or default treats
+	// each write alike, so no undo could do better.
+	all, harmless fields.Set
+}
+
+// spoiled returns the fields that make a step fail.
+func (a alteration) spoiled() fields.Set {
+	return a.all.Where(func(p fields.Path) bool { return !a.harmless.Touches(p) })
+}
+
+func isAnnotation(p fields.Path) bool {
+	at := slices.Index(p, "f:annotations")
+	return at > 0 && p[at-1] == "f:metadata"
 }
 
 // noteResponse compares the response to a write with what was wanted. A dry run has nothing else to compare.
 func (a *Applier) noteResponse(s *undo.Step, wanted, response *unstructured.Unstructured) error {
-	altered, err := a.differences(wanted, response)
-	if len(altered) == 0 {
+	c, err := undo.Compare(wanted, response)
+	altered := alteration{all: a.differing(c)}
+	if len(altered.all) == 0 {
 		return err
 	}
-	if a.DryRun() {
-		s.Note("kube-apiserver would store a different value for " + altered.Names())
+	altered.harmless = altered.all.Where(func(p fields.Path) bool { return c.Added.Touches(p) || isAnnotation(p) })
+	if len(altered.harmless) > 0 {
+		s.Note("admission control sets " + altered.harmless.Names())
+	}
+	if spoiled := altered.spoiled(); len(spoiled) > 0 && a.DryRun() {
+		s.Unmet = true
+		s.Note("kube-apiserver would store a different value for " + spoiled.Names())
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -44,7 +71,7 @@ func (a *Applier) noteResponse(s *undo.Step, wanted, response *unstructured.Unst
 	return nil
 }
 
-func (a *Applier) alteredIn(s *undo.Step) fields.Set {
+func (a *Applier) alteredIn(s *undo.Step) alteration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.altered[s]
@@ -103,7 +130,7 @@ func (a *Applier) checkCreated(s *undo.Step, wanted, live *unstructured.Unstruct
 		isOfAskedRecord := s.Asked && s.IsCustom() && p[0] != "f:metadata"
 		isOther := isSecretData || isOfAskedRecord || byHand.Touches(p)
 		isOtherObject := s.Result == undo.Existed && isOther
-		return altered.Touches(p) || declared.Touches(p) || isOtherObject
+		return !altered.harmless.Touches(p) && (altered.all.Touches(p) || declared.Touches(p) || isOtherObject)
 	})
 	if s.Result == undo.Created {
 		err = a.mismatch(s, differ, live)
@@ -161,7 +188,10 @@ func (a *Applier) checkReverted(s *undo.Step, wanted, live *unstructured.Unstruc
 	}
 	lost := undo.NotKept(all.Where(changed.Touches), live)
 	altered := a.alteredIn(s)
-	return a.mismatch(s, all.Where(func(p fields.Path) bool { return altered.Touches(p) || lost.Touches(p) }), live)
+	isWrong := func(p fields.Path) bool {
+		return !altered.harmless.Touches(p) && (altered.all.Touches(p) || lost.Touches(p))
+	}
+	return a.mismatch(s, all.Where(isWrong), live)
 }
 
 func checkPruned(s *undo.Step, live *unstructured.Unstructured) error {
@@ -181,7 +211,7 @@ func (a *Applier) mismatch(s *undo.Step, differ fields.Set, live *unstructured.U
 		return nil
 	}
 	s.Fields = differ.All()
-	altered := a.alteredIn(s)
+	altered := a.alteredIn(s).all
 	var causes []string
 	if stored := differ.Where(altered.Touches); len(stored) > 0 {
 		causes = append(causes, "kube-apiserver stored a different value for "+stored.Names())

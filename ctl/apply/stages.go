@@ -8,6 +8,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 
 	"keelson.io/keelson/undo"
 )
@@ -18,14 +19,14 @@ import (
 //     namespaces, the reverts and prunes of LimitRanges and ResourceQuotas, and the prunes of webhooks.
 //  2. The creations, and with them the reverts of what a new workload may read.
 //  3. The reverts of webhooks, because an old webhook may need a deleted server.
-//  4. The other reverts, and whatever had to wait for a webhook.
-//  5. The prunes. An object that is put back no longer needs a new one.
+//  4. The other reverts, whatever had to wait for a webhook, and then the deployers.
+//  5. The prunes, beginning with the deployers. An object that is put back no longer needs a new one.
 //
 // The second and the fourth stage follow the one order of the plan (undo.Step.Stage).
 //
 // A dry run can't check a revert that depends on earlier steps, such as one that needs a webhook which the plan
 // restores. Such a revert is checked just before the fourth stage, and is written in that stage. A deleted workload
-// that names its object waits until then, too.
+// that needs its object waits until then, too.
 
 func isEarly(s *undo.Step) bool {
 	isLimit := s.Action != undo.Create && s.Is("limitranges", "resourcequotas")
@@ -45,7 +46,8 @@ type stages struct {
 	dryRuns []*DryRunStep
 	partial bool
 
-	creator *creator
+	creator  *creator
+	swapping sync.Mutex
 	// open are the steps that were open at first, and stopsAtFailure says that they rely on each other.
 	open           []*undo.Step
 	stopsAtFailure bool
@@ -73,7 +75,7 @@ func (s *stages) run(ctx context.Context, title string) {
 			prunes = append(prunes, step)
 		case revertsWebhook(step):
 			webhooks = append(webhooks, step)
-		case step.Action == undo.Create, isInput[step]:
+		case step.Action == undo.Create && step.Stage < undo.DeployerStage, isInput[step]:
 			first = append(first, step)
 		default:
 			rest = append(rest, step)
@@ -91,14 +93,23 @@ func (s *stages) run(ctx context.Context, title string) {
 		s.writeAll(ctx, group)
 	}
 	s.creator.addOwners(ctx, s.open)
-	// If kube-apiserver has stored something else for an object, that object may still need the new ones.
-	if !s.partial && slices.ContainsFunc(s.open, func(step *undo.Step) bool { return len(s.alteredIn(step)) > 0 }) {
-		Halt(prunes)
-	} else {
-		s.writeAll(ctx, prunes)
-	}
+	s.prune(ctx, prunes)
 	s.finish(ctx, s.readBacks(s.plan.Steps))
 	s.end()
+}
+
+// prune writes the last stage. A deployer that is still there would create its objects again.
+func (s *stages) prune(ctx context.Context, prunes []*undo.Step) {
+	// If kube-apiserver has stored something else for an object, that object may still need the new ones.
+	if !s.partial && slices.ContainsFunc(s.open, func(step *undo.Step) bool { return len(s.alteredIn(step).spoiled()) > 0 }) {
+		Halt(prunes)
+		return
+	}
+	if !s.mustStop() {
+		keepRivals(s.open)
+	}
+	s.writeAll(ctx, slices.DeleteFunc(slices.Clone(prunes), func(step *undo.Step) bool { return !step.IsOpen() || !step.IsDeployer() }))
+	s.writeAll(ctx, slices.DeleteFunc(prunes, func(step *undo.Step) bool { return !step.IsOpen() }))
 }
 
 func setOf(steps []*undo.Step) map[*undo.Step]bool {
@@ -122,6 +133,17 @@ func byStage(steps []*undo.Step) (groups [][]*undo.Step) {
 }
 
 func (s *stages) write(ctx context.Context, step *undo.Step) error {
+	if step.HoldBackWithoutPrerequisites() {
+		return nil
+	}
+	err := s.writeAlone(ctx, step)
+	if step.Swaps && step.IsOpen() && isRefusal(err) {
+		return s.swap(ctx, step)
+	}
+	return explainRivals(step, err)
+}
+
+func (s *stages) writeAlone(ctx context.Context, step *undo.Step) error {
 	if step.Action == undo.Create {
 		return s.creator.create(ctx, step)
 	}
@@ -140,7 +162,7 @@ func (s *stages) writeAll(ctx context.Context, steps []*undo.Step) {
 }
 
 // writeWhatIsReady writes steps in their order. It returns those that have to wait, because the server of a webhook may
-// be among the last objects. A workload waits with the reverts of the objects that it names.
+// be among the last objects. A workload waits with its prerequisites, and with the reverts of what it needs.
 func (s *stages) writeWhatIsReady(ctx context.Context, steps []*undo.Step) (later []*undo.Step) {
 	isDoubtful := s.doubtfulReverts()
 	for _, group := range byStage(steps) {
@@ -151,7 +173,7 @@ func (s *stages) writeWhatIsReady(ctx context.Context, steps []*undo.Step) (late
 			switch {
 			case step.RestoresStatus: // no workload may overtake it
 				withStatus = append(withStatus, step)
-			case hasStopped, isDoubtful[step], step.ReadsAny(reverts):
+			case hasStopped, isDoubtful[step], slices.ContainsFunc(reverts, step.MayNeed), slices.ContainsFunc(step.Prerequisites(), isOpen):
 				later = append(later, step)
 			default:
 				ready = append(ready, step)
@@ -164,6 +186,8 @@ func (s *stages) writeWhatIsReady(ctx context.Context, steps []*undo.Step) (late
 	}
 	return later
 }
+
+func isOpen(s *undo.Step) bool { return s.IsOpen() }
 
 // doubtfulReverts returns the reverts that kube-apiserver may reject or alter until other steps are done.
 func (s *stages) doubtfulReverts() map[*undo.Step]bool {

@@ -28,7 +28,8 @@ func (c *creator) restoreStatus(ctx context.Context, s *undo.Step, r kube.Resour
 			}
 		}
 		entries := live.GetManagedFields()
-		if i := slices.IndexFunc(entries, func(e metav1.ManagedFieldsEntry) bool { return e.Manager != undo.Undeleter }); i >= 0 {
+		i := slices.IndexFunc(entries, func(e metav1.ManagedFieldsEntry) bool { return e.Manager != undo.Undeleter })
+		if i >= 0 && !isSuspendedForStatus(s, r) {
 			s.Unmet = true
 			s.Note(fmt.Sprintf("%s has written it before it had its status, so its operator may have treated it as new. "+
 				"Stop the operator, and check the data", entries[i].Manager))

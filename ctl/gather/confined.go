@@ -74,10 +74,10 @@ func (p *Input) readHidden(ctx context.Context, needs undo.Present) (err error) 
 		if p.Objects.HiddenPending, err = p.From.HistoryService.HiddenPending(ctx, since); err != nil {
 			return fmt.Errorf("can't check whether objects that you may not read are still being deleted: %w", err)
 		}
-		p.Remarks = append(p.Remarks, "The check for pending deletions only covers your namespace.")
+		p.remark("The check for pending deletions only covers your namespace.")
 	}
 	if needs.Areas[undo.Area{Resource: undo.Services}] && !p.Scope.Commands.Applies {
-		p.Remarks = append(p.Remarks, "Only --apply shows whether another namespace has taken the old address of a Service.")
+		p.remark("Only --apply shows whether another namespace has taken the old address of a Service.")
 	}
 	if needs.Volumes {
 		_, err = p.readRelated(ctx, p.Source, versions.Query{Selection: p.facts(undo.PVs), Since: versions.Newest})

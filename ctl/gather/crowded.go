@@ -59,7 +59,11 @@ func (p *Input) checkCrowded(since Point) error {
 }
 
 func adviseToExclude(resources []string) string {
-	advice := "To undo everything else, pass --exclude " + strings.Join(resources, ",")
+	var types []undo.Target
+	for _, resource := range resources {
+		types = append(types, undo.Target{Resource: resource})
+	}
+	advice := "To undo everything else, pass " + strings.Join(undo.TargetsFlag("exclude", undo.WithStatefulSets(types)), " ")
 	if !slices.ContainsFunc(resources, func(r string) bool { return !slices.Contains(recreated, r) }) {
 		advice += ". Controllers will recreate the objects that they manage, but not an unfinished rollout or objects that you created directly"
 	}

@@ -92,7 +92,7 @@ func (p *Input) wholeNamespaces(steps []*undo.Step) (namespaces map[string]bool,
 	case first.Revision > p.newest:
 		return namespaces, versions.Newest
 	case first.Seconds > 0:
-		return namespaces, versions.Moment{Time: time.Unix(first.Seconds, 0).Add(-nearRelated)}
+		return namespaces, versions.Moment{Time: time.Unix(first.Seconds, 0).Add(-undo.Nearby)}
 	}
 	return namespaces, versions.Moment{Revision: max(first.Revision-1, 1)}
 }

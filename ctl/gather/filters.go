@@ -85,7 +85,8 @@ func TargetOf(ref history.Reference) undo.Target {
 func (p *Input) checkExcluded(ctx context.Context) error {
 	unread := map[undo.Target]bool{}
 	for _, t := range p.Scope.Exclude {
-		unread[t] = t.Name != ""
+		isClosed := t.Resource == undo.Secrets && p.Objects.SecretsAreClosed
+		unread[t] = t.Name != "" && !isClosed
 	}
 	for _, h := range p.Objects.Histories {
 		delete(unread, undo.Target{Resource: h.Resource(), Name: h.Object.Name})

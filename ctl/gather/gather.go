@@ -26,10 +26,13 @@ type Request struct {
 	Backups func() (string, error)
 	// Cluster is nil without --apply and --dry-run.
 	Cluster *kube.Client
+	// Connect reaches the cluster in that case, if Secrets are closed to the user.
+	Connect func() (*kube.Client, error)
 }
 
 // Gather reads what the plan needs. incomplete says that the history and the backups may lack objects.
 func (p *Input) Gather(ctx context.Context, r Request) (incomplete, err error) {
+	p.Objects.PresentIsUnknown = p.From.IsBackup() && r.Cluster == nil
 	backups, err := openFallback(ctx, p, &r)
 	if err != nil {
 		return nil, err
@@ -61,7 +64,7 @@ func (p *Input) Gather(ctx context.Context, r Request) (incomplete, err error) {
 		return nil, fmt.Errorf("some objects would not be restored, because the history does not go back far enough. "+
 			"Pass --partial to continue without them, or %s", p.Objects.Backups.Advice())
 	}
-	if err := p.readPresent(ctx, r.Cluster); err != nil {
+	if err := p.readPresent(ctx, &r); err != nil {
 		return nil, err
 	}
 	if err := p.checkExcluded(ctx); err != nil {

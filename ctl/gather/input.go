@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"runtime/debug"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -64,6 +65,11 @@ type Input struct {
 
 	contents *Contents
 	results  map[queryKey]*queryResult
+	// needed are the searches for the objects that others need, and isSearched has those objects.
+	needed     []neededSearch
+	isSearched map[undo.ID]bool
+	// hasWorkloads has the namespaces whose workloads were read.
+	hasWorkloads map[string]bool
 	// closed has the resources in which the history service has not looked for related objects.
 	closed []registry.Resource
 	// gaps are the results that the history does not cover.
@@ -76,9 +82,22 @@ type Input struct {
 
 // New returns an empty Input. kept may have the contents of an earlier one.
 func New(r *history.Reader, kept *Contents) *Input {
-	p := &Input{Reader: r, contents: kept, results: map[queryKey]*queryResult{}, Short: history.Short{}}
-	p.Objects = undo.Objects{ClosedKinds: map[schema.GroupKind]bool{}, Histories: map[string]*undo.KeyHistory{}, Related: map[string]*undo.KeyHistory{}, Load: p.load, UnknownFields: p.unknownFields}
+	p := &Input{
+		Reader: r, Short: history.Short{}, contents: kept, results: map[queryKey]*queryResult{},
+		isSearched: map[undo.ID]bool{}, hasWorkloads: map[string]bool{},
+	}
+	p.Objects = undo.Objects{
+		Histories: map[string]*undo.KeyHistory{}, Related: map[string]*undo.KeyHistory{}, Load: p.load, UnknownFields: p.unknownFields,
+		Unreadable: map[undo.Area]bool{}, PastIsShort: map[string]bool{}, ClosedKinds: map[schema.GroupKind]bool{},
+	}
 	return p
+}
+
+// remark adds one of the Remarks, unless it is there.
+func (p *Input) remark(text string) {
+	if !slices.Contains(p.Remarks, text) {
+		p.Remarks = append(p.Remarks, text)
+	}
 }
 
 // manyKeys is the size from which the input is most of the heap, which should then not double between two collections.

@@ -20,6 +20,7 @@ import (
 
 // links is what a search has found out about the objects that have had one key.
 type links struct {
+	name                 string
 	uids, owners         []types.UID
 	isDeleted, isPending bool
 	// isUnreadable says that a version is encrypted, or that its content is lost. Such an object may have any owner.
@@ -28,6 +29,9 @@ type links struct {
 	isLinked bool
 	// isComplete says that the links of all versions were read, and isFetched that the whole versions were.
 	isComplete, isFetched bool
+	// deployers are those that the object names, once hasMarks is set.
+	deployers []undo.ID
+	hasMarks  bool
 }
 
 func (l *links) add(v versions.Version) {
@@ -82,6 +86,44 @@ func (p *Input) fetchLinked(ctx context.Context, results []*queryResult) error {
 		}
 	}
 	return nil
+}
+
+// fetchDeployed adds those found objects that name one of some deployers.
+func (p *Input) fetchDeployed(ctx context.Context, results []*queryResult, deployers []undo.ID) error {
+	if len(deployers) == 0 {
+		return nil
+	}
+	isDeployed := func(l *links) bool {
+		return slices.ContainsFunc(l.deployers, func(id undo.ID) bool { return slices.Contains(deployers, id) })
+	}
+	for _, res := range results {
+		if err := p.readMarks(ctx, res); err != nil {
+			return err
+		}
+		if err := p.fetch(ctx, res, isDeployed); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readMarks reads the deployers of the found objects. Only a whole version has annotations. An object with an owner,
+// such as a Pod, follows that owner instead.
+func (p *Input) readMarks(ctx context.Context, res *queryResult) error {
+	q := p.queryOf(res, versions.Whole)
+	q.Masked = true
+	if q.Keys = res.keys(func(l *links) bool { return !l.hasMarks && !l.isFetched && len(l.owners) == 0 }); len(q.Keys) == 0 {
+		return nil
+	}
+	_, err := p.Source.Read(ctx, q, func(v versions.Version) error {
+		l := res.found[v.Key]
+		l.hasMarks = true
+		if o, err := manifest.Metadata(v.Value); err == nil { // fetchLinked has added those that can't be read
+			l.deployers = append(l.deployers, undo.DeployersOf(o)...)
+		}
+		return nil
+	})
+	return err
 }
 
 // readLinks reads the links of all versions of the found objects.

@@ -82,7 +82,8 @@ func (p *Input) readPast(ctx context.Context, backups *fallback) error {
 	}
 }
 
-// readDeletions asks the history once. It returns what only a backup can have, and notes the gaps.
+// readDeletions asks the history until the planner needs nothing more of it. It returns what only a backup can have, and
+// notes the gaps.
 func (p *Input) readDeletions(ctx context.Context) ([]undo.MissingContent, error) {
 	p.gaps = nil
 	p.Remarks = nil
@@ -91,50 +92,64 @@ func (p *Input) readDeletions(ctx context.Context) ([]undo.MissingContent, error
 			return nil, err
 		}
 	}
-	// The deletion of a namespace or a CRD tells from when on the rest is of interest.
-	if err := p.readContainers(ctx); err != nil {
-		return nil, err
-	}
-	needs := undo.PastNeeds(&p.Objects, p.Scope)
 	isRead := map[undo.Area]bool{}
-	if err := p.readContents(ctx, needs.Contents, isRead); err != nil {
-		return nil, err
-	}
-	if needs.Dependents != nil {
-		if err := p.readDeletedDependents(ctx, *needs.Dependents, isRead); err != nil {
+	for {
+		size := p.size()
+		needs := undo.PastNeeds(&p.Objects, p.Scope)
+		// The deletion of a namespace or a CRD tells from when on the rest is of interest.
+		if err := p.readContainers(ctx, needs.Containers); err != nil {
 			return nil, err
 		}
+		if p.size() > size {
+			continue
+		}
+		if err := p.readAround(ctx, needs, isRead); err != nil || p.size() == size {
+			return needs.Missing, err
+		}
 	}
-	needs = undo.PastNeeds(&p.Objects, p.Scope)
-	if err := p.readContainers(ctx); err != nil {
-		return nil, err
-	}
-	if needs.Volumes && !p.Scope.Manifests {
-		return needs.Missing, p.readNeeded(ctx, p.facts(undo.PVs))
-	}
-	return needs.Missing, nil
 }
 
-// readDeletedDependents reads the deleted dependents, in an area, of the objects read so far. A dependent may be a
-// namespace or a CRD, whose objects have no reference to it, and may have dependents of their own.
-func (p *Input) readDeletedDependents(ctx context.Context, area undo.Area, isRead map[undo.Area]bool) error {
+// size grows with each object and each content that is read.
+func (p *Input) size() int { return len(p.Objects.Histories) + len(p.contents.values) }
+
+// readAround follows the edges of the graph from the objects that were read so far.
+func (p *Input) readAround(ctx context.Context, needs undo.Past, isRead map[undo.Area]bool) error {
+	if err := p.readContents(ctx, needs.Contents, isRead); err != nil {
+		return err
+	}
+	if needs.Dependents != nil {
+		if err := p.readDeletedDependents(ctx, *needs.Dependents, needs.Deployers); err != nil {
+			return err
+		}
+	}
+	if err := p.readWorkloads(ctx, needs.Workloads); err != nil {
+		return err
+	}
+	if err := p.readDeletedNeeds(ctx, needs); err != nil {
+		return err
+	}
+	switch {
+	case !needs.Volumes, p.Scope.Manifests && p.From.IsBackup():
+		return nil
+	case p.Scope.Manifests: // only the verdict looks at the PVs
+		return p.unlessDenied(undo.PVs, p.readNeeded(ctx, p.facts(undo.PVs)))
+	}
+	return p.readNeeded(ctx, p.facts(undo.PVs))
+}
+
+// readDeletedDependents reads the deleted objects in an area that the objects read so far have owned or deployed.
+func (p *Input) readDeletedDependents(ctx context.Context, area undo.Area, deployers []undo.ID) error {
 	results, err := p.searchArea(ctx, area)
 	if errors.Is(err, rpctypes.ErrPermissionDenied) {
-		p.Remarks = append(p.Remarks, fmt.Sprintf("can't search for deleted dependents: %v", err))
+		p.remark(fmt.Sprintf("can't search for deleted dependents: %v", err))
 		return nil
 	} else if err != nil {
 		return err
 	}
-	for {
-		if err := p.fetchLinked(ctx, results); err != nil {
-			return err
-		}
-		areas := len(isRead)
-		err := p.readContents(ctx, undo.PastNeeds(&p.Objects, p.Scope).Contents, isRead)
-		if err != nil || len(isRead) == areas {
-			return err
-		}
+	if err := p.fetchLinked(ctx, results); err != nil {
+		return err
 	}
+	return p.fetchDeployed(ctx, results, deployers)
 }
 
 // readContents reads all deletions in those of some areas that were not read before.
@@ -198,8 +213,8 @@ func (p *Input) sinceForTypes() versions.Moment {
 }
 
 // readContainers reads the deletions of the namespaces and the CRDs that the deleted objects were in.
-func (p *Input) readContainers(ctx context.Context) error {
-	if !undo.PastNeeds(&p.Objects, p.Scope).Containers {
+func (p *Input) readContainers(ctx context.Context, areNeeded bool) error {
+	if !areNeeded {
 		return nil
 	}
 	namespaces := map[string]bool{}
@@ -294,7 +309,9 @@ func (p *Input) searchCounting(ctx context.Context, s versions.Selection, since 
 		p.Short[res.resource()] = res.Period
 		p.isUnbounded = true
 	case !isUnbounded && !res.covered() && !res.filled.precedes(since):
-		p.gaps = append(p.gaps, res)
+		if !slices.Contains(p.gaps, res) {
+			p.gaps = append(p.gaps, res)
+		}
 		return res, p.fetchAll(ctx, res) // the owners that tell which objects matter may be in a backup
 	}
 	return res, nil

@@ -4,12 +4,11 @@
 package gather
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 
 	"keelson.io/keelson/ctl/history"
@@ -25,42 +24,36 @@ import (
 
 // askForPending adds those of some objects that the cluster is still deleting. Their steps report any other error.
 func (p *Input) askForPending(ctx context.Context, cluster *kube.Client, histories []*undo.KeyHistory) error {
-	var group errgroup.Group
-	group.SetLimit(inFlight)
-	values := make([][]byte, len(histories))
-	for i, h := range histories {
+	pending := make([]*unstructured.Unstructured, len(histories))
+	err := inParallel(ctx, len(histories), func(i int) {
+		h := histories[i]
 		known := slices.IndexFunc(h.Versions, func(v *undo.Version) bool { return !v.Kind().Empty() })
 		if known < 0 {
-			continue
+			return
 		}
-		group.Go(func() (err error) {
-			live, _ := cluster.Find(ctx, h.Versions[known].Kind(), h.Object.Namespace, h.Object.Name)
-			if live != nil && live.GetDeletionTimestamp() != nil {
-				values[i], err = live.MarshalJSON()
-			}
-			return cmp.Or(err, ctx.Err())
-		})
-	}
-	if err := group.Wait(); err != nil {
-		return err
-	}
+		live, _ := cluster.Find(ctx, h.Versions[known].Kind(), h.Object.Namespace, h.Object.Name)
+		if live != nil && live.GetDeletionTimestamp() != nil {
+			pending[i] = live
+		}
+	})
 	for i, h := range histories {
-		if values[i] == nil {
-			continue
+		if pending[i] != nil && err == nil {
+			err = p.addLive(h.ID(), pending[i], false)
 		}
-		now := versions.Version{Key: h.Key, Object: h.Object, Revision: h.Last().Revision + 1, Value: values[i]}
-		if _, err := p.addTo(p.Objects.Related, now, nil); err != nil {
+	}
+	return err
+}
+
+// readPending reads the pending deletions that matter: those since the incident, and those that hold up a namespace or
+// a CRD. It also reads what their objects own, and who may finish them.
+func (p *Input) readPending(ctx context.Context, needs undo.Present) error {
+	if needs.Incident != nil {
+		if err := p.readPendingSince(ctx, needs.Incident); err != nil {
 			return err
 		}
 	}
-	return nil
-}
-
-// readPending reads the pending deletions that matter: those since an incident, which may be nil, and those that hold
-// up a namespace or a CRD. It also reads what their objects own.
-func (p *Input) readPending(ctx context.Context, incident *undo.Version) error {
-	if incident != nil {
-		if err := p.readPendingSince(ctx, incident); err != nil {
+	if needs.Incident != nil && !p.Scope.IsConfined { // who only sees deletions in the namespace of the plan
+		if err := p.readAreas(ctx, p.Objects.RightsAreas()); err != nil {
 			return err
 		}
 	}
@@ -77,7 +70,7 @@ func (p *Input) readPending(ctx context.Context, incident *undo.Version) error {
 			return err
 		}
 	}
-	return p.readDependents(ctx)
+	return p.readDependents(ctx, needs.Rivals)
 }
 
 // readPendingOf reads those of the selected objects whose deletions have been pending since a point in time, or all
@@ -129,9 +122,14 @@ func (p *Input) ownSource() versions.Source {
 	return p.Source
 }
 
-func (p *Input) readDependents(ctx context.Context) error {
+// readDependents reads what some objects own, and what the objects own that wait for a program.
+func (p *Input) readDependents(ctx context.Context, others []*undo.KeyHistory) error {
 	owners := map[types.UID]bool{}
 	namespaces := map[string]bool{}
+	for _, h := range others {
+		owners[h.Last().UID()] = true
+		namespaces[h.Object.Namespace] = true
+	}
 	for _, histories := range []map[string]*undo.KeyHistory{p.Objects.Histories, p.Objects.Related} {
 		for _, h := range histories {
 			if p.Objects.WaitsForProgram(h) {

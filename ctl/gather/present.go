@@ -18,12 +18,11 @@ import (
 	"keelson.io/keelson/undo"
 )
 
-// readPresent reads what the planner asks for of the objects that exist. cluster may be nil.
-func (p *Input) readPresent(ctx context.Context, cluster *kube.Client) error {
+// readPresent reads what the planner asks for of the objects that exist.
+func (p *Input) readPresent(ctx context.Context, r *Request) error {
 	needs := undo.PresentNeeds(&p.Objects, p.Scope)
-	now := NewFinder(p)
-	if cluster != nil && !p.From.Runs() {
-		if err := p.askForPending(ctx, cluster, needs.Deleted); err != nil {
+	if r.Cluster != nil && !p.From.Runs() {
+		if err := p.askForPending(ctx, r.Cluster, needs.Deleted); err != nil {
 			return err
 		}
 	}
@@ -33,9 +32,33 @@ func (p *Input) readPresent(ctx context.Context, cluster *kube.Client) error {
 		_, _ = p.readRelated(ctx, p.ownSource(), q)
 	}
 	if p.From.IsBackup() { // which does not tell what exists
-		p.Objects.Unreadable = needs.Areas
+		maps.Copy(p.Objects.Unreadable, needs.Areas)
+		if r.Cluster == nil {
+			return nil
+		}
+		return p.askForNeeds(ctx, r.Cluster, needs.Needed)
+	}
+	if err := p.readStored(ctx, needs); err != nil {
+		return err
+	}
+	if err := p.readClosed(ctx, r, needs.Closed); err != nil {
+		return err
+	}
+	p.Objects.AskedCluster = r.Cluster != nil
+	if r.Cluster == nil {
 		return nil
 	}
+	for h, then := range needs.Converted {
+		if err := p.convert(ctx, r.Cluster, h, then); err != nil {
+			return fmt.Errorf("%s: %w", h.Where(), err)
+		}
+	}
+	return nil
+}
+
+// readStored reads the part of the present that the source has.
+func (p *Input) readStored(ctx context.Context, needs undo.Present) error {
+	now := NewFinder(p)
 	if needs.Disks {
 		err := now.readDisks(ctx)
 		p.Objects.DisksAreClosed = p.Scope.IsConfined && errors.Is(err, rpctypes.ErrPermissionDenied)
@@ -44,35 +67,38 @@ func (p *Input) readPresent(ctx context.Context, cluster *kube.Client) error {
 				err)
 		}
 	}
-	p.Objects.Unreadable = map[undo.Area]bool{}
-	for area := range needs.Areas {
-		q := versions.Query{Selection: p.selectionOfArea(area), Since: versions.Newest}
-		if _, err := p.readRelated(ctx, p.Source, q); errors.Is(err, rpctypes.ErrPermissionDenied) {
-			p.Remarks = append(p.Remarks, fmt.Sprintf("can't check the existing %s: %v", area.Resource, err))
-			p.Objects.Unreadable[area] = true
-		} else if err != nil {
-			return err
-		}
+	if err := p.readAreas(ctx, needs.Areas); err != nil {
+		return err
 	}
 	if _, err := now.readAll(ctx, needs.Objects); err != nil {
+		return err
+	}
+	if err := p.readPresentNeeds(ctx, needs.Needed); err != nil {
+		return err
+	}
+	if err := p.readWorkloads(ctx, needs.Workloads); err != nil {
 		return err
 	}
 	if err := p.readHidden(ctx, needs); err != nil {
 		return err
 	}
-	err := p.readPending(ctx, needs.Incident)
+	err := p.readPending(ctx, needs)
 	if errors.Is(err, rpctypes.ErrPermissionDenied) {
-		p.Remarks = append(p.Remarks, fmt.Sprintf("can't search for other objects that are still being deleted: %v", err))
-	} else if err != nil {
-		return err
-	}
-	p.Objects.AskedCluster = cluster != nil
-	if cluster == nil {
+		p.remark(fmt.Sprintf("can't search for other objects that are still being deleted: %v", err))
 		return nil
 	}
-	for h, then := range needs.Converted {
-		if err := p.convert(ctx, cluster, h, then); err != nil {
-			return fmt.Errorf("%s: %w", h.Where(), err)
+	return err
+}
+
+// readAreas adds all objects that exist in some areas.
+func (p *Input) readAreas(ctx context.Context, areas map[undo.Area]bool) error {
+	for area := range areas {
+		q := versions.Query{Selection: p.selectionOfArea(area), Since: versions.Newest}
+		if _, err := p.readRelated(ctx, p.Source, q); errors.Is(err, rpctypes.ErrPermissionDenied) {
+			p.remark(fmt.Sprintf("can't check the existing %s: %v", area.Resource, err))
+			p.Objects.Unreadable[area] = true
+		} else if err != nil {
+			return err
 		}
 	}
 	return nil
@@ -220,7 +246,7 @@ func (p *Input) convert(ctx context.Context, cluster *kube.Client, h *undo.KeyHi
 	}
 	live, err := cluster.Get(ctx, r, h.Object.Namespace, h.Object.Name)
 	if kube.IsTransient(err) {
-		p.Remarks = append(p.Remarks, fmt.Sprintf("%s can't be converted to its old API version: %v", h.Where(), err))
+		p.remark(fmt.Sprintf("%s can't be converted to its old API version: %v", h.Where(), err))
 		return nil
 	}
 	if live == nil {

@@ -84,7 +84,7 @@ func (p *Input) search(ctx context.Context, s versions.Selection, since versions
 	var err error
 	res.Period, err = p.Source.Read(ctx, q, func(v versions.Version) error {
 		if res.found[v.Key] == nil {
-			res.found[v.Key] = &links{}
+			res.found[v.Key] = &links{name: v.Object.Name}
 		}
 		res.found[v.Key].add(v)
 		return nil

@@ -21,8 +21,15 @@ func (o *Reader) WarnOfClosed(namespace string) {
 	case access.IsConfined:
 		o.warnOnce(fmt.Sprintf("this command only covers the types that you may list in namespace %q", namespace))
 	}
-	if access.ClosedSecrets != "" {
-		o.warnOnce("Secrets are left out: " + access.ClosedSecrets)
+	if o.SourceOptions.Undo == nil { // an undo checks the live Secrets instead
+		o.WarnOfClosedSecrets()
+	}
+}
+
+// WarnOfClosedSecrets warns if the user may not read the past of Secrets.
+func (o *Reader) WarnOfClosedSecrets() {
+	if reason := o.From.Access.ClosedSecrets; reason != "" {
+		o.warnOnce("Secrets are left out: " + reason)
 	}
 }
 

@@ -130,12 +130,24 @@ func (c *Client) UpdateStatus(ctx context.Context, r Resource, o *unstructured.U
 	return c.in(r, o.GetNamespace()).UpdateStatus(ctx, o, metav1.UpdateOptions{DryRun: c.dryRun, FieldManager: manager})
 }
 
+// Resize gives the containers of a Pod the resources that they have in o, if the Pod still has the resource version of o.
+func (c *Client) Resize(ctx context.Context, r Resource, o *unstructured.Unstructured, manager string) (*unstructured.Unstructured, error) {
+	return c.in(r, o.GetNamespace()).Update(ctx, o, metav1.UpdateOptions{DryRun: c.dryRun, FieldManager: manager}, "resize")
+}
+
 // Delete deletes an object, unless another one has taken its name.
 func (c *Client) Delete(ctx context.Context, r Resource, o *unstructured.Unstructured) error {
-	uid := o.GetUID()
-	background := metav1.DeletePropagationBackground
+	return c.delete(ctx, r, o, &metav1.Preconditions{UID: new(o.GetUID())})
+}
+
+// DeleteUnchanged deletes an object, if it still has the resource version of o.
+func (c *Client) DeleteUnchanged(ctx context.Context, r Resource, o *unstructured.Unstructured) error {
+	return c.delete(ctx, r, o, &metav1.Preconditions{UID: new(o.GetUID()), ResourceVersion: new(o.GetResourceVersion())})
+}
+
+func (c *Client) delete(ctx context.Context, r Resource, o *unstructured.Unstructured, conditions *metav1.Preconditions) error {
 	return c.in(r, o.GetNamespace()).Delete(ctx, o.GetName(), metav1.DeleteOptions{
-		DryRun: c.dryRun, Preconditions: &metav1.Preconditions{UID: &uid}, PropagationPolicy: &background,
+		DryRun: c.dryRun, Preconditions: conditions, PropagationPolicy: new(metav1.DeletePropagationBackground),
 	})
 }
 

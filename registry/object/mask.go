@@ -6,6 +6,7 @@ package object
 import (
 	"cmp"
 	"encoding/json/jsontext"
+	"slices"
 	"strings"
 
 	"github.com/fxamacker/cbor/v2"
@@ -41,10 +42,10 @@ func mayBeSecret(apiVersion, kind string) bool {
 	return (kind == "Secret" && !hasGroup) || kind == ""
 }
 
-// namesRelease says whether an annotation is one with which Helm names the release of an object. The commands group
-// writes by these.
-func namesRelease(annotation string) bool {
-	return annotation == "meta.helm.sh/release-name" || annotation == "meta.helm.sh/release-namespace"
+// namesDeployer says whether an annotation is one with which Helm or Argo CD marks an object. The commands find the
+// objects of a release or an Application by these.
+func namesDeployer(annotation string) bool {
+	return slices.Contains([]string{"meta.helm.sh/release-name", "meta.helm.sh/release-namespace", "argocd.argoproj.io/tracking-id"}, annotation)
 }
 
 func (d Digest) ofProtobuf(unknown []byte) ([]byte, error) {
@@ -70,7 +71,7 @@ func (d Digest) ofProtobuf(unknown []byte) ([]byte, error) {
 // ofEntry masks an entry of a map in protobuf.
 func (d Digest) ofEntry(entry []byte) ([]byte, error) {
 	name, err := last(entry, entryName)
-	if err != nil || namesRelease(string(name.bytes)) {
+	if err != nil || namesDeployer(string(name.bytes)) {
 		return entry, err
 	}
 	return editField(entry, entryValue, func(value []byte) ([]byte, error) { return []byte(d(string(name.bytes), value)), nil })
@@ -82,7 +83,7 @@ func (e named[Raw]) mask(object map[string]Raw, digest Digest) error {
 	}
 	maskEntries := func(entries map[string]Raw) (err error) {
 		for name, value := range entries {
-			if namesRelease(name) {
+			if namesDeployer(name) {
 				continue
 			}
 			if entries[name], err = e.marshal(digest(name, value)); err != nil {

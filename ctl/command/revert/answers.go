@@ -4,6 +4,7 @@
 package revert
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,8 +18,8 @@ import (
 
 const questionsHelp = `In two cases, nothing is written until you have chosen, and the command prints the choices. A role,
 a binding or a token is restored or widened only if you name it or its type, or if it was deleted with
-its namespace, owner or Helm release. A deleted custom resource whose namespace has a bound PVC needs
---restore-status or --without-status, because its operator may otherwise overwrite the data.`
+its namespace, owner, Helm release or workload. A deleted custom resource needs --restore-status or
+--without-status if its operator may otherwise overwrite the data of a PVC.`
 
 // obstacles are the reasons for which a plan stops.
 type obstacles struct {
@@ -32,8 +33,6 @@ type obstacles struct {
 	closed     []undo.Target
 	// access and status have the steps with these questions.
 	access, status []*undo.Step
-	// isRisky says that a workload needs an object that the answer skips, such as a lost Secret.
-	isRisky bool
 }
 
 // questionsOf returns the obstacles that even --partial does not remove.
@@ -53,7 +52,7 @@ func questionsOf(w *work) (o obstacles) {
 func (o *obstacles) addRights(w *work) {
 	o.refused = w.ForAdministrator()
 	o.incomplete = w.Incomplete
-	o.closed = w.ClosedTypes
+	o.closed = undo.WithStatefulSets(w.ClosedTypes)
 }
 
 func (o *obstacles) lacksRights() bool { return len(o.refused)+len(o.incomplete) > 0 }
@@ -77,11 +76,10 @@ func (c *command) obstaclesOf(w *work) obstacles {
 			o.blocked = append(o.blocked, s)
 		}
 	}
-	o.isRisky = w.BreaksWorkload()
 	return o
 }
 
-// reason is why a plan stops, and what to do about it.
+// reason is why a plan stops. Its cure is empty if the printed commands are the cure.
 type reason struct{ cause, cure string }
 
 func (o *obstacles) reasons(w *work) (all []reason) {
@@ -95,49 +93,62 @@ func (o *obstacles) reasons(w *work) (all []reason) {
 			"a restored workload or role binding may start a controller that finishes the deletion")
 	add(len(o.unread) > 0, "the old content of "+whereAll(o.unread)+" can't be read",
 		"Follow the advice above, and run the command again. To write the other objects anyway, pass "+
-			strings.Join(undo.TargetsFlag("exclude", namesOfAll(o.unread)), " ")+" or --partial. However, "+
-			"a workload may then lack its Secret, and a Kubernetes operator may replace a missing Secret with a new one")
+			strings.Join(undo.TargetsFlag("exclude", namesOfAll(w.WithDependents(o.unread))), " "))
 	add(len(o.refused) > 0, "an administrator is needed for "+whereAll(historiesOf(o.refused)),
-		"Send the command above to an administrator. To write the other objects anyway, pass "+
-			strings.Join(undo.TargetsFlag("exclude", namesOfAll(historiesOf(o.refused))), " ")+". However, "+
-			"a workload may then start without something that it needs, such as its old volume")
-	add(len(o.incomplete) > 0, whereAll(o.incomplete)+" would come back without dependents of a type that you may not read ("+typesOf(o.closed)+")",
-		"Follow the advice above. To restore the other objects without that type, pass "+strings.Join(undo.TargetsFlag("exclude", o.closed), " "))
+		"To write the other objects without one, pass "+
+			strings.Join(undo.TargetsFlag("exclude", namesOfAll(w.WithDependents(historiesOf(o.refused)))), " "))
+	add(len(o.incomplete) > 0, whereAll(o.incomplete)+" would come back without dependents of a type that you may not read ("+typesOf(w.ClosedTypes)+")",
+		"To restore the other objects without that type, pass "+strings.Join(undo.TargetsFlag("exclude", o.closed), " "))
 	add(o.isInsideHelm, "the point in time is in the middle of a Helm operation",
 		fmt.Sprintf(`To preview the plan for the revision before that operation, run "%s"`, w.BeforeHelm))
 	add(len(o.blocked) > 0, count(len(o.blocked), "step", "steps")+" can't be done",
 		"Fix the causes that the table lists, or skip those objects with --exclude. Then run the command again. "+
 			"With --partial, all other steps run anyway, even if they depend on a blocked step")
-	add(len(o.access) > 0, "the plan gives back access that may have been revoked on purpose, with "+whereAll(historiesOf(o.access)),
-		"Choose one of the commands above")
+	add(len(o.access) > 0, "the plan gives back access that may have been revoked on purpose, with "+whereAll(historiesOf(o.access)), "")
 	add(len(o.status) > 0, "an operator may load an initial backup over your data if "+whereAll(historiesOf(o.status))+
-		" came back without a status", "Choose one of the commands above")
+		" came back without a status", "")
 	return all
 }
 
-// explainStop prints the commands that answer some obstacles, and returns the error that names them.
-func (c *command) explainStop(w *work, outcome string, o obstacles) error {
+// errRefused ends a command that has said why it writes nothing.
+var errRefused = fmt.Errorf("%w", cli.ErrFindings)
+
+// refuse says what is wrong. The caller then prints what to run, and returns errRefused.
+func (c *command) refuse(w *work, cause string) {
+	outcome := "nothing is written"
+	switch {
+	case w.Scope.Manifests:
+		outcome = "nothing is printed"
+	case !c.apply || c.kube.DryRun():
+		outcome = "--apply would write nothing"
+	}
+	cli.PrintError(c.Err, errors.Join(fmt.Errorf("%s, because %s", outcome, cause), w.incomplete))
+}
+
+// explainStop names some obstacles, and then prints the commands that answer them.
+func (c *command) explainStop(w *work, o obstacles) error {
 	reasons := o.reasons(w)
+	var causes []string
+	for _, r := range reasons {
+		causes = append(causes, r.cause)
+	}
+	cause := strings.Join(causes, ", and because ")
+	if len(reasons) == 1 && reasons[0].cure != "" {
+		cause += ". " + reasons[0].cure
+	}
+	c.refuse(w, cause)
 	if o.lacksRights() {
 		c.tellAdministrator(w)
 	}
 	if len(reasons) > 1 || w.HasQuestions() {
 		c.tellAnswers(w, &o)
 	}
-	if len(reasons) == 1 {
-		return fmt.Errorf("%s, because %s. %s", outcome, reasons[0].cause, reasons[0].cure)
-	}
-	var causes []string
-	for _, r := range reasons {
-		causes = append(causes, r.cause)
-	}
-	return fmt.Errorf("%s, because %s. Fix the causes that the report lists, or run a command that is printed above",
-		outcome, strings.Join(causes, ", and because "))
+	return errRefused
 }
 
 // tellAnswers prints the typed command with the flags that remove all obstacles, once for each choice.
 func (c *command) tellAnswers(w *work, o *obstacles) {
-	skipped := slices.Concat(o.unread, historiesOf(o.blocked), historiesOf(o.refused))
+	skipped := w.WithDependents(slices.Concat(o.unread, historiesOf(o.blocked), historiesOf(o.refused)))
 	access := namesOfAll(historiesOf(o.access))
 	var types []undo.Target
 	for _, s := range o.status {
@@ -147,17 +158,14 @@ func (c *command) tellAnswers(w *work, o *obstacles) {
 		say(c.Err, "First follow the advice above on the deletions that are still in progress.")
 	}
 	if len(skipped) > 0 {
-		say(c.Err, "Each command below skips %s, even if other steps depend on that.", whereAll(skipped))
+		say(c.Err, "Each command below skips %s.", whereAll(skipped))
 	}
 	if len(o.closed) > 0 {
 		say(c.Err, "Each command below leaves out the objects of the type %s.", typesOf(o.closed))
 	}
-	if o.isRisky && c.apply {
-		say(c.Err, "A workload in the plan needs a skipped object, so each command only previews its plan.")
-	}
 	c.tellNamesakes(w, slices.Concat(skipped, historiesOf(o.access)))
 	tell := func(heading string, previews bool, answers ...[]string) {
-		typed := c.typedAgain(w, o, previews || o.isRisky)
+		typed := c.typedAgain(w, o, previews)
 		words := slices.Concat([]string{typed}, undo.TargetsFlag("exclude", append(namesOfAll(skipped), o.closed...)), slices.Concat(answers...))
 		say(c.Err, "%s", heading)
 		say(c.Err, "    %s", strings.Join(words, " "))

@@ -17,6 +17,7 @@ import (
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/gather"
 	"keelson.io/keelson/ctl/history"
+	"keelson.io/keelson/ctl/kube"
 	"keelson.io/keelson/ctl/source"
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/undo"
@@ -35,6 +36,8 @@ type command struct {
 	waited   bool
 	applied  bool // the plan was written
 	told     map[string]bool
+	// contextNamespace is set if the user has passed neither -n nor -A to a command for the whole cluster.
+	contextNamespace string
 }
 
 // addFlags adds the shared flags, and wraps the command's RunE. prepare checks the flags before the source is opened.
@@ -111,6 +114,7 @@ func (c *command) makePlan(ctx context.Context, args []string, since gather.Poin
 	}
 	w.Scope.Commands = c.commands() // which has the kubeconfig by now
 	request := gather.Request{Args: args, Point: since, Filters: c.Filters, Fallback: &c.fallback, Partial: c.partial, Backups: c.Backups}
+	request.Connect = func() (*kube.Client, error) { return c.kube.Connect(c.Env.Warn) }
 	if err == nil {
 		if w.cluster != nil {
 			request.Cluster = w.cluster.Client
@@ -171,10 +175,11 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 		c.applied = true
 		c.tellWhatToSave(w)
 	}
-	err := report(ctx, c.Env, w.Steps, columns...)
 	if stops && ctx.Err() == nil {
-		return c.stopError(w, obstacles)
+		return errors.Join(c.reportStop(ctx, c.Env, w, columns), c.explainStop(w, obstacles))
 	}
+	c.judge(w)
+	err := report(ctx, c.Env, w.Steps, columns...)
 	if slices.ContainsFunc(w.Steps, apply.IsHalted) && err != nil && mustCheck {
 		return fmt.Errorf("%w. Some steps were skipped after the failure. With --partial, these steps run anyway, "+
 			"even if they depend on a failed step", err)
@@ -182,19 +187,25 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 	return err
 }
 
+// judge marks the objects that fail the verdict, and prints its notes.
+func (c *command) judge(w *work) {
+	for _, note := range w.Judge() {
+		c.sayOnce(note)
+	}
+}
+
 // tellLeftOut names what the mistake may have hit, and the command has not looked at. planned are the steps that were
 // open. The search comes last, so that it delays no write.
 func (c *command) tellLeftOut(ctx context.Context, w *work, planned []*undo.Step) {
-	hasPrintedAnswer := w.BeforeHelm != "" || w.HasQuestions()
-	if hasPrintedAnswer && c.stops(w) { // a further command would only distract from that one
-		return
-	}
-	for _, line := range []string{w.WarningOfElsewhere(ctx, w.Steps), w.HintOnOthers(ctx, w.Steps, planned)} {
+	for _, line := range append([]string{w.WarningOfElsewhere(ctx, w.Steps)}, w.Hints(ctx, w.Steps, planned)...) {
 		if line != "" && ctx.Err() == nil {
 			say(c.Err, "%s", line)
 		}
 	}
 }
+
+// hasEnded says whether an error leaves nothing more to say. A further command would distract from those of a refusal.
+func hasEnded(err error) bool { return errors.Is(err, errEnded) || errors.Is(err, errRefused) }
 
 // say prints a line for people. A command does not fail because nobody reads it.
 func say(out io.Writer, format string, args ...any) {

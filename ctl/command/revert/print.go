@@ -153,6 +153,10 @@ func (p *printer) noteLimits(s *undo.Step, old *unstructured.Unstructured) {
 	if s.Rolling && s.Is(undo.StatefulSets) {
 		p.limits["kubectl does not restore the old revision of a StatefulSet's unfinished rollout"] = true
 	}
+	if s.Is(undo.HelmReleases) {
+		p.limits["kubectl does not restore the status of a HelmRelease, so Flux upgrades the release at once, which may change "+
+			"a generated password"] = true
+	}
 	if p.printedCRDs[s.Resource()] {
 		p.limits["kubectl can't create custom resources in the same run as their CRD"] = true
 	}

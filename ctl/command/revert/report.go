@@ -37,21 +37,19 @@ type row struct {
 
 // report prints what becomes of the objects. The error says whether something is still to do.
 func report(ctx context.Context, env *cli.Env, steps []*undo.Step, columns ...undo.Result) error {
-	rows := make([]row, len(steps))
 	failed := 0
 	unmet := 0
-	for k, s := range steps {
+	for _, s := range steps {
 		if s.IsOpen() || s.Result == apply.Unfinished {
 			s.Fail("the command was interrupted")
 		}
-		rows[k] = row{s.Name(), s.Object.Namespace, s.Result, s.Reason, s.Fields, s.Differences.Names(), s.Question}
 		if s.Result == undo.Failed {
 			failed++
 		} else if s.Unmet {
 			unmet++
 		}
 	}
-	err := printTables(ctx, env, steps, rows, columns)
+	err := printTables(ctx, env, steps, columns)
 	tellGroups(env, steps)
 	tellDifferences(env, steps)
 	tellAfterwards(env, steps)
@@ -61,12 +59,37 @@ func report(ctx context.Context, env *cli.Env, steps []*undo.Step, columns ...un
 	case ctx.Err() != nil:
 		return errors.New("the command was interrupted. Run it again to finish")
 	case failed > 0:
-		return fmt.Errorf("%d of %d objects failed. Fix the causes that the report lists, and run the command again", failed, len(rows))
+		return fmt.Errorf("%d of %d objects failed. Fix the causes that the report lists, and run the command again", failed, len(steps))
 	case unmet > 0:
 		return fmt.Errorf("%d of %d objects could not be fully restored. The report lists the reason for each, and what to do",
-			unmet, len(rows))
+			unmet, len(steps))
 	}
 	return nil
+}
+
+func rowsOf(steps []*undo.Step) []row {
+	rows := make([]row, len(steps))
+	for k, s := range steps {
+		rows[k] = row{s.Name(), s.Object.Namespace, s.Result, s.Reason, s.Fields, s.Differences.Names(), s.Question}
+	}
+	return rows
+}
+
+// reportStop is report for a plan that stops. A preview shows the plan, because the user decides by it. Otherwise the
+// table has only the objects that stop the plan.
+func (c *command) reportStop(ctx context.Context, env *cli.Env, w *work, columns []undo.Result) error {
+	if !c.apply || c.kube.DryRun() {
+		err := printTables(ctx, env, w.Steps, columns)
+		tellDifferences(env, w.Steps)
+		return err
+	}
+	causes := slices.DeleteFunc(inReadingOrder(w.Steps), func(s *undo.Step) bool {
+		return !s.Trouble && s.Question == "" && !slices.Contains(w.Incomplete, s.KeyHistory)
+	})
+	if env.Output == cli.FormatTable && len(causes) == 0 {
+		return nil
+	}
+	return env.PrintWithin(rowsOf(w.Steps), namesOf(causes))
 }
 
 // smallPlan is the number of objects up to which people can count for themselves.
@@ -74,7 +97,7 @@ const smallPlan = 20
 
 // printTables names all objects of a small plan. Of a larger one, it names those that are written or need a look, and
 // then counts all. The objects in groups are left to tellGroups.
-func printTables(ctx context.Context, env *cli.Env, steps []*undo.Step, rows []row, columns []undo.Result) error {
+func printTables(ctx context.Context, env *cli.Env, steps []*undo.Step, columns []undo.Result) error {
 	named := slices.DeleteFunc(inReadingOrder(steps), func(s *undo.Step) bool { return s.Group != "" })
 	isSmall := len(named) <= smallPlan && ctx.Err() == nil
 	named = slices.DeleteFunc(named, func(s *undo.Step) bool {
@@ -88,7 +111,7 @@ func printTables(ctx context.Context, env *cli.Env, steps []*undo.Step, rows []r
 		}
 		say(env.Out, "")
 	}
-	return env.Print(rows, sumsOf(steps, columns))
+	return env.Print(rowsOf(steps), sumsOf(steps, columns))
 }
 
 // namesOf returns the table with a row for each step.

@@ -134,18 +134,23 @@ func (r *revert) run(ctx context.Context, args []string) error {
 		return err
 	}
 	open := w.Open()
+	if len(w.Steps) == 0 {
+		r.judge(w)
+	}
 	switch {
 	case len(w.Steps) == 0 && r.Output == cli.FormatTable:
 		r.tell(w)
+		r.WarnOfClosedSecrets()
 		say(r.Err, "nothing to revert")
 	case w.cluster == nil:
 		err = r.show(ctx, w)
 	default:
 		err = r.carryOut(ctx, w, "revert", revertColumns...)
 	}
-	if !errors.Is(err, errEnded) {
-		r.tellLeftOut(ctx, w, open)
+	if hasEnded(err) {
+		return err
 	}
+	r.tellLeftOut(ctx, w, open)
 	return errors.Join(err, w.incomplete)
 }
 
@@ -188,11 +193,12 @@ func (r *revert) show(ctx context.Context, w *work) error {
 	if env.Output == cli.FormatTable {
 		env.Out = env.Err // the differences are the result
 	}
+	if stops {
+		return errors.Join(r.reportStop(ctx, &env, w, revertColumns), r.explainStop(w, obstacles))
+	}
+	r.judge(w)
 	err := report(ctx, &env, w.Steps, revertColumns...)
 	say(env.Err, "Nothing is changed without --apply.")
-	if stops {
-		return r.stopError(w, obstacles)
-	}
 	return err
 }
 

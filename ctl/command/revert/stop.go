@@ -132,15 +132,6 @@ func (c *command) tellFinalizers(pending []*undo.Step) {
 	}
 }
 
-// stopError says why nothing is written, and what to do.
-func (c *command) stopError(w *work, o obstacles) error {
-	outcome := "nothing is written"
-	if !c.apply || c.kube.DryRun() {
-		outcome = "--apply would write nothing"
-	}
-	return c.explainStop(w, outcome, o)
-}
-
 func count(n int, one, several string) string {
 	if n == 1 {
 		return "1 " + one

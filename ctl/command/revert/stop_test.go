@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"keelson.io/keelson/ctl/apply"
+	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/gather"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/undo"
 )
@@ -18,13 +20,15 @@ func TestAStoppedPlanKeepsItsCause(t *testing.T) {
 	secret := &undo.Step{Action: undo.Create, Outcome: undo.Outcome{Reason: cause, Trouble: true}}
 	settings := &undo.Step{KeyHistory: &undo.KeyHistory{Object: registry.Key{Resource: undo.ConfigMaps}}, Action: undo.Revert, Outcome: undo.Outcome{Reason: "a note"}}
 	w := &work{Plan: &undo.Plan{Steps: []*undo.Step{secret, settings}}}
-	c := &command{options: options{apply: true}}
+	w.Input = &gather.Input{}
+	var errs strings.Builder
+	c := &command{Env: &cli.Env{Streams: cli.Streams{Err: &errs}}, options: options{apply: true}}
 	obstacles := c.obstaclesOf(w)
 	apply.Halt(w.Open())
 	if secret.Result != undo.LeftOut || !strings.HasPrefix(secret.Reason, cause) || !apply.IsHalted(settings) {
 		t.Errorf("the verdicts are %+v and %+v", secret.Outcome, settings.Outcome)
 	}
-	if err := c.stopError(w, obstacles); !strings.Contains(err.Error(), "1 step can't be done") {
-		t.Errorf("the error is %v", err)
+	if err := c.explainStop(w, obstacles); err == nil || !strings.Contains(errs.String(), "1 step can't be done") {
+		t.Errorf("the error is %v: %s", err, &errs)
 	}
 }

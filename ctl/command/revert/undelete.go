@@ -18,6 +18,7 @@ import (
 	"keelson.io/keelson/ctl/gather"
 	"keelson.io/keelson/ctl/history"
 	"keelson.io/keelson/ctl/render"
+	"keelson.io/keelson/ctl/source"
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/registry/object/manifest"
 	"keelson.io/keelson/undo"
@@ -85,9 +86,7 @@ func NewUndeleteCommand(a *cli.Env) *cobra.Command {
 	cmd.Flags().StringVar(&u.since, "since", "", "Restore the objects that were deleted after this point in time: "+versions.MomentHelp+".")
 	cmd.Flags().VarP(&u.format, "output", "o", "Output format: yaml, json or name. With --apply or --dry-run: table, json or yaml.")
 	u.addFlags(cmd, func(args []string) error {
-		if len(args) == 0 && !cmd.Flags().Changed("namespace") {
-			u.AllNamespaces = true
-		}
+		u.findContextNamespace(cmd, args)
 		return u.prepare(cmd)
 	})
 	return cmd
@@ -120,12 +119,19 @@ func (u *undelete) prepare(cmd *cobra.Command) error {
 }
 
 func (u *undelete) run(ctx context.Context, args []string) error {
+	if u.contextNamespace != "" && u.From.Kind != source.Service {
+		u.Namespace = ""
+		defer func() { u.Namespace = u.contextNamespace }() // the command may begin again, with the history service
+	}
 	w, err := u.makePlan(ctx, args, gather.Point{Flag: "since", Text: u.since}, undo.Scope{Manifests: !u.applies()})
 	if err != nil {
 		return err
 	}
+	if err := u.checkReach(w); err != nil {
+		return err
+	}
 	open := w.Open()
-	if err = u.createOrPrint(ctx, w); errors.Is(err, errEnded) {
+	if err = u.createOrPrint(ctx, w); hasEnded(err) {
 		return err
 	}
 	u.tellLeftOut(ctx, w, open)
@@ -134,10 +140,17 @@ func (u *undelete) run(ctx context.Context, args []string) error {
 
 // createOrPrint creates the objects, or prints them.
 func (u *undelete) createOrPrint(ctx context.Context, w *work) error {
+	if len(w.Steps) == 0 {
+		u.judge(w)
+	}
 	if len(w.Steps) > 0 && w.cluster != nil {
 		err := u.carryOut(ctx, w, "undelete", undo.Created, undo.Existed, undo.LeftOut, undo.Failed)
-		if !errors.Is(err, errEnded) {
-			tellInclude(u.Env, w.Steps)
+		if hasEnded(err) {
+			return err
+		}
+		tellInclude(u.Env, w.Steps)
+		if err == nil && !slices.ContainsFunc(w.Steps, isBack) {
+			return errors.New("nothing is restored, because all deleted objects were left out for the reasons above")
 		}
 		return err
 	}
@@ -151,12 +164,16 @@ func (u *undelete) createOrPrint(ctx context.Context, w *work) error {
 	case isNarrowed:
 		return errors.New("no deleted object matches the filters. Check --until, -l and --exclude")
 	}
+	u.WarnOfClosedSecrets()
 	others := versions.Query{Selection: versions.Selection{Prefix: u.Prefix, Except: gather.Records()}, Since: w.Since}
 	if hint := u.HintOnDeletions(ctx, others); hint != "" {
 		return fmt.Errorf("nothing was deleted in namespace %q since %s%s", u.Namespace, u.since, hint)
 	}
 	return fmt.Errorf("nothing was deleted since %s", u.since)
 }
+
+// isBack says whether the object of a step exists after the command.
+func isBack(s *undo.Step) bool { return s.Result == undo.Created || s.Result == undo.Existed }
 
 func (u *undelete) print(ctx context.Context, w *work) error {
 	// Manifests are often piped to kubectl, which knows of no trouble.
@@ -177,8 +194,9 @@ func (u *undelete) print(ctx context.Context, w *work) error {
 				say(u.Err, "%s: %s", s.Where(), s.Reason)
 			}
 		}
-		return u.explainStop(w, "nothing is printed", obstacles)
+		return u.explainStop(w, obstacles)
 	}
+	u.judge(w)
 	printer := newPrinter(u.Env, w.Input, u.format)
 	if err := printer.print(ctx, w.Steps); err != nil || printer.printed > 0 {
 		return err
@@ -238,8 +256,16 @@ func (u *undelete) hintOnNamespace(ctx context.Context, w *work, r history.Refer
 	return u.HintOnDeletions(ctx, versions.Query{Selection: u.Selection(r), Since: w.Since, Until: w.Until})
 }
 
+func needsReveal(s *undo.Step) bool {
+	return s.Is(undo.Secrets) && s.Result == undo.LeftOut && s.Group == ""
+}
+
 // nothingPrinted says why there is no manifest, although objects were deleted.
 func (u *undelete) nothingPrinted(w *work) error {
+	if len(w.Arguments) == 0 && slices.ContainsFunc(w.Steps, isBack) && !slices.ContainsFunc(w.Steps, needsReveal) {
+		say(u.Err, "Nothing is printed, because the deleted objects already exist again.")
+		return nil
+	}
 	var first, last int64
 	resources := map[string]bool{}
 	for _, s := range w.Steps {
@@ -249,9 +275,6 @@ func (u *undelete) nothingPrinted(w *work) error {
 		resources[s.Resource()] = true
 		first = min(cmp.Or(first, s.End.Revision), s.End.Revision)
 		last = max(last, s.End.Revision)
-	}
-	if len(w.Arguments) == 0 {
-		return errors.New("nothing is printed, because all deleted objects already exist again")
 	}
 	r := w.Arguments[0]
 	what := r.String()

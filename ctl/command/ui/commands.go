@@ -125,7 +125,7 @@ func (b commandBuilder) forStart(all *writes, c *choice) *command {
 // build gives a command its line. It returns none if no shell can pass an argument.
 func (b commandBuilder) build(d draft) []command {
 	names := d.scope.arguments()
-	options := slices.Concat(d.scope.where(d.verb), d.options, d.scope.exclusions())
+	options := slices.Concat(d.scope.where(), d.options, d.scope.exclusions())
 	if strings.Contains(strings.Join(slices.Concat(names, options), ""), "\x00") {
 		return nil
 	}

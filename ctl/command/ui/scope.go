@@ -60,11 +60,11 @@ func (s scope) arguments() []string {
 }
 
 // where returns the flag for the namespace.
-func (s scope) where(verb string) []string {
+func (s scope) where() []string {
 	switch {
 	case s.Namespace != "":
 		return option("-n", s.Namespace)
-	case s.clusterOnly, verb == undelete && s.isEverything():
+	case s.clusterOnly:
 		return nil
 	}
 	return []string{"-A"}
