@@ -9,7 +9,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -318,14 +317,13 @@ func (v *verdict) faultOfVolume(h *KeyHistory, had *Version, name string) string
 	return ""
 }
 
-// fail marks an object as unmet. A step that is unmet already has said what to do.
+// fail marks an object as unmet. A step that is unmet without trouble has said what to do already.
 func (v *verdict) fail(h *KeyHistory, reason string) {
 	s := v.stepFor(h)
-	if s.Unmet {
-		reason, _, _ = strings.Cut(reason, ", but ")
+	if !s.Unmet || s.Trouble {
+		s.Note(reason)
 	}
 	s.Unmet = true
-	s.Note(reason)
 }
 
 // stepFor returns the step of an object, which the report is to name. It adds one if there is none.

@@ -146,7 +146,7 @@ func TestTheNarrowestCommandComesFirst(t *testing.T) {
 		{append(deletions, "delete - namespaces/shop"), "undelete namespaces/shop --since rev:10"},
 		{[]string{"delete shop " + blocks + "/b applied", "delete - " + crds + "/" + blocks}, "undelete " + crds + "/" + blocks + " --since rev:10"},
 		{types("delete"), "undelete -n shop --since rev:10"},
-		{append(types("delete"), "delete - priorityclasses.scheduling.k8s.io/p"), "undelete --since rev:10"},
+		{append(types("delete"), "delete - priorityclasses.scheduling.k8s.io/p"), "undelete -A --since rev:10"},
 
 		// Access that was revoked has a command of its own, unless it went with its namespace.
 		{append(types("delete"), "delete shop "+binding), "undelete -n shop --since rev:10 --exclude " + binding + "; undelete " + binding + " -n shop --since rev:10"},

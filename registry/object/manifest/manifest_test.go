@@ -172,7 +172,7 @@ status: {creationTime: 1766145600000000000}`, "{apiVersion: snapshot.storage.k8s
 			"{apiVersion: v1, kind: PersistentVolume, spec: {claimRef: {namespace: a, name: b}}}", ""},
 		{"claim of a StatefulSet", "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {ownerReferences: [{kind: StatefulSet, controller: true}]}}",
 			"{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {}}", ""},
-		{"claim of a pod", "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {ownerReferences: [{kind: Pod, controller: true}]}}", "", Controlled},
+		{"claim of a pod", "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {ownerReferences: [{apiVersion: v1, kind: Pod, controller: true}]}}", "", Controlled},
 		{"backup of CloudNativePG", `{apiVersion: postgresql.cnpg.io/v1, kind: Backup, status: {stoppedAt: "2026-12-19T12:00:00Z"}}`, "", Finished},
 		{"backup without a time", "{apiVersion: longhorn.io/v1beta2, kind: Backup, status: {state: Completed}}", "", Finished},
 		{"job with conditions", `{apiVersion: jobset.x-k8s.io/v1, kind: TrainJob, status: {conditions: [{type: Complete, status: "True"}]}}`, "", Finished},

@@ -41,9 +41,12 @@ func (c *command) tryAdvice(r *round) {
 	said := commandForAdministrator.ReplaceAllString(c.stderr.String(), "") // cureLacks runs that one
 	for text := range strings.Lines(said) {
 		var named []string
-		if _, list, isHint := strings.Cut(strings.TrimSpace(text), "Left out here: "); isHint {
+		if _, list, isHint := strings.Cut(text, "and are not restored: "); isHint {
+			list, _, _ = strings.Cut(list, ". To preview")
 			list, _, _ = strings.Cut(list, " and ")
-			named = strings.Split(list, ", ")
+			for name := range strings.SplitSeq(list, ", ") {
+				named = append(named, name+" -n "+c.seeds[0].name)
+			}
 		}
 		c.tryCommandsIn(r, text, named, "created")
 	}

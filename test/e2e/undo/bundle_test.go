@@ -4,6 +4,7 @@
 package undo
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -54,7 +55,7 @@ func manifest(version, kind string, k key, rest string, args ...any) object {
 func (s *seed) deploy(o object) object {
 	s.t.Helper()
 	if s.tool == helm {
-		o.SetAnnotations(map[string]string{"meta.helm.sh/release-name": s.name, "meta.helm.sh/release-namespace": s.name})
+		merge(o.Object, parse("{metadata: {annotations: {meta.helm.sh/release-name: %s, meta.helm.sh/release-namespace: %[1]s}}}", s.name).Object)
 	}
 	k := keyOf(o)
 	s.bundle = append(s.bundle, k)
@@ -92,11 +93,17 @@ func (s *seed) installAndDeletePredecessor() {
 }
 
 func (s *seed) install() {
+	s.count("bundle: " + s.tool)
 	if s.hasPredecessor {
 		s.installAndDeletePredecessor()
 	}
 	s.deploy(parse("{apiVersion: v1, kind: Namespace, metadata: {name: %s, labels: {team: blue}}}", s.name))
 	s.deploy(newCRD("Widget", s.name+".example.com", widgetSchema))
+	if s.tool == helm {
+		record := manifest("v1", "Secret", s.record(), "type: helm.sh/release.v1")
+		record.SetLabels(map[string]string{"owner": "helm", "name": s.name, "status": "deployed"})
+		s.deploy(record)
+	}
 	s.installRights()
 	s.deploy(manifest("v1", "ConfigMap", s.in(configMaps, "settings"), "data: {host: db, port: '5432', mode: safe}"))
 	s.deploy(manifest("v1", "ConfigMap", s.in(configMaps, "extra"), "data: {a: b}"))
@@ -108,10 +115,18 @@ func (s *seed) install() {
 	s.installWidgets()
 	s.installRecords()
 	s.installOperator()
+	s.installReport()
+	s.installNamesakes()
+	if s.incident.install != nil {
+		s.incident.install(s)
+	}
 	if s.owner != nil {
 		s.installOwner()
 	}
 }
+
+// record names the record of the bundle's release, if Helm deploys it.
+func (s *seed) record() key { return s.in(secrets, "sh.helm.release.v1."+s.name+".v1") }
 
 const (
 	widgetSchema = "{type: object, properties: {size: {type: integer}, checked: {type: boolean}, colour: {type: string}}}"
@@ -201,7 +216,7 @@ func (s *seed) installWorkloads() {
 	s.deployLogin("login-1")
 	s.deploy(manifest("batch/v1", "Job", s.in(jobs, "migrate"), "spec: {%s}", template("migrate", "Never")))
 	s.provision("data-db-0", s.policy)
-	s.provision("data-db-1", pick(s, "Retain", "Delete"))
+	s.provision("data-db-1", cmp.Or(s.secondPolicy, pick(s, "Retain", "Delete")))
 	s.deploy(s.statefulSet("db", 2, s.pvcRetention))
 	if s.canary {
 		db := s.in(statefulSets, "db")

@@ -24,19 +24,25 @@ const (
 
 	revertAll     verb = "revert -A --to MOMENT"
 	pruneAll      verb = "revert -A --to MOMENT --prune"
-	undeleteSince verb = "undelete --since MOMENT"
+	undeleteSince verb = "undelete -A --since MOMENT"
 
 	revertNamespace        verb = "revert -n NAME --to MOMENT"
 	pruneNamespace         verb = "revert -n NAME --to MOMENT --prune"
 	revertBy               verb = "revert -A --by MANAGER --since MOMENT"
 	undeleteNamespace      verb = "undelete ns/NAME"
 	undeleteNamespaceSince verb = "undelete ns/NAME --since MOMENT"
+	undeleteNamed          verb = "undelete OBJECTS -n NAME"
+	revertNamed            verb = "revert OBJECTS -n NAME --to MOMENT"
 
 	// Only owners run these.
 	undeleteInNamespace verb = "undelete -n NAME --since MOMENT"
 	revertByInNamespace verb = "revert -n NAME --by MANAGER --since MOMENT"
-	undeleteNamed       verb = "undelete OBJECTS -n NAME"
-	revertNamed         verb = "revert OBJECTS -n NAME --to MOMENT"
+)
+
+// The modes of a command, other than --apply.
+const (
+	preview = "--dry-run=none"
+	dryRun  = "--dry-run"
 )
 
 var wideVerbs = []verb{revertAll, pruneAll, undeleteSince}
@@ -62,6 +68,9 @@ type command struct {
 	cure string
 	// consent has the flag by which the person has agreed to give access back.
 	consent string
+	// mode replaces --apply if it is set. foreseen has the runs of this command in the other modes.
+	mode     string
+	foreseen map[string]*command
 
 	line           string
 	code           int
@@ -80,6 +89,11 @@ func (r row) key() key {
 // explains says whether the report has a row with a reason for an object.
 func (c *command) explains(k key) bool {
 	return slices.ContainsFunc(c.rows, func(r row) bool { return r.key() == k && r.Reason != "" })
+}
+
+// excludes says whether the person has taken an object or its type out.
+func (c *command) excludes(k key) bool {
+	return slices.Contains(c.excluded, key{resource: k.resource, name: k.name}) || slices.Contains(c.excluded, key{resource: k.resource})
 }
 
 // says tells whether a message or a reason in the report contains a text.
@@ -112,7 +126,7 @@ func (c *command) run(r *round, wait string) {
 	}
 	words := strings.NewReplacer("MOMENT", fmt.Sprint("rev:", r.pointInTime), "NAME", c.seeds[0].name, "MANAGER", c.seeds[0].badManager(),
 		"OBJECTS", strings.Join(objects, " "))
-	c.line = cmp.Or(c.printed, words.Replace(string(c.verb))+" --apply -o json") + c.cure + c.consent + c.flags
+	c.line = cmp.Or(c.printed, words.Replace(string(c.verb))+" "+cmp.Or(c.mode, "--apply")+" -o json") + c.cure + c.consent + c.flags
 	if slices.ContainsFunc(c.seeds, func(s *seed) bool { return s.held || s.waits }) {
 		c.line += " --wait " + wait
 	}
@@ -136,6 +150,9 @@ func (c *command) run(r *round, wait string) {
 		must(r.t, err)
 	}
 	c.code = cmd.ProcessState.ExitCode()
+	if c.mode != "" {
+		return
+	}
 	if c.stdout.Len() > 0 {
 		if err := json.Unmarshal(c.stdout.Bytes(), &c.rows); err != nil {
 			r.t.Errorf("keelsonctl %s prints no report: %v\n%s", c.line, err, &c.stdout)

@@ -15,7 +15,7 @@
 // command is tried in a new shell, and its plan must have the objects that its sentence names (advice_test.go).
 //
 // The test knows what it has declared and what the world has done, and asks no code of the undo. It compares dumps that
-// are taken when the controllers are in a steady state (dump_test.go), by five rules (rules_test.go):
+// are taken when the controllers are in a steady state (dump_test.go), by six rules (rules_test.go):
 //
 //  1. What was declared is as before, or the report names it and the exit code is 1. That way out is open only for the
 //     obstacle that the seed has put there. An operator's objects come back with their namespace, CRD or owner.
@@ -24,18 +24,24 @@
 //  3. A second run changes nothing. Neither does a command that stops before its first write.
 //  4. What worked before the undo works after it (works_test.go). No access is back without consent.
 //  5. When a new Pod is created, the Secrets and ConfigMaps that it reads are right already (moments_test.go).
+//  6. A workload in the command's scope has each disk, Secret and ConfigMap that it had and requires, or the report
+//     names that object and the exit code is 1 (verdict_test.go).
+//
+// Every second round from the fifth on hits only a part of each application (application_test.go): a StatefulSet with
+// retained disks, an operator that makes its PVC and password anew, or a deployer with a finalizer (deployer_test.go).
+// These are undone by name first. Their previews and dry runs must have the exit codes of the real runs.
 //
 // Kubernetes takes ten seconds to delete a namespace. So eight seeds run side by side, as a round (oracle_test.go).
 // They share the wide command, the compaction before it, and whether the member has secrets=0. All follow
 // from a seed's number.
 //
 // In the seeds from 100001 on, one to three noisy resources overflow a small history before the undo (noise_test.go).
-// Each round has other such resources. A command must then pass the five rules, or else write nothing and name what it
+// Each round has other such resources. A command must then pass the six rules, or else write nothing and name what it
 // lacks. In that case, it must pass them with --exclude or with the backups.
 //
 // The seeds from 200001 on are not noisy, but their namespace has an owner, who runs the commands through "keelsonctl
 // serve --delegate" (owner_test.go). The owner has the roles admin and keelson-past there. Most owners may also read
-// old Secrets, and half of them may use the custom resources. The five rules then apply to what the owner may read, and
+// old Secrets, and half of them may use the custom resources. The six rules then apply to what the owner may read, and
 // all else must stay untouched. The test works out from its dumps whether a command needs more than the owner has, such
 // as a retained PV or a hidden dependent (lacks_test.go). If so, the command must write nothing and name what it lacks,
 // and must then pass the rules with --exclude, or when the administrator runs it. Otherwise, it may stop only where the
@@ -52,5 +58,5 @@
 // The subtest "table" fails if kube-apiserver serves a resource that package nature does not know.
 //
 // The oracle does not cover aggregated APIs, encryption, several members, a real CSI driver, an interrupted
-// command, the status of custom resources, --until, -l, or commands without --apply.
+// command, --restore-status, --until or -l.
 package undo

@@ -45,7 +45,7 @@ func (p *plane) checkedResources() []schema.GroupVersionResource {
 	all := slices.DeleteFunc(slices.Clone(p.builtin), func(r schema.GroupVersionResource) bool {
 		return slices.Contains([]string{"events", "endpoints", "endpointslices", "ipaddresses"}, r.Resource)
 	})
-	return append(all, gvr(databases), gvr(allocations), gvr(releases))
+	return append(all, gvr(databases), gvr(allocations), gvr(releases), gvr(helmReleases), gvr(customSecrets), gvr(customLeases))
 }
 
 // dump waits until the controllers have nothing left to do, and lists everything.
@@ -58,7 +58,7 @@ func (r *round) dump() dump {
 	// The short lists come first, because most of the waiting is for them.
 	stages := [][]schema.GroupVersionResource{
 		{gvr(namespaces), gvr(crds)},
-		{gvr(deployments), gvr(replicaSets), gvr(statefulSets), gvr(jobs), gvr(pods), gvr(pvcs), gvr(volumes)},
+		{gvr(deployments), gvr(replicaSets), gvr(statefulSets), gvr(jobs), gvr(pods), gvr(pvcs), gvr(volumes), gvr(databases)},
 		all,
 	}
 	var d dump

@@ -15,8 +15,11 @@ type incident struct {
 	do   func(*seed)
 	// prepare gives the bundle what the incident needs. It may be nil.
 	prepare func(*seed)
-	// narrow are the commands that a person may try before the wide one.
+	// install adds the objects that only this incident needs. It may be nil.
+	install func(*seed)
+	// narrow are the commands that a person may try before the wide one, and named is the object that these may name.
 	narrow []verb
+	named  func(*seed) key
 	// keepsBundle says that it leaves what the activities need, so that they can follow it.
 	keepsBundle bool
 }
@@ -142,6 +145,8 @@ func (s *seed) upgrade() {
 	) {
 		step()
 	}
+	s.redeploy(s.in(customSecrets, "db"), "{metadata: {annotations: {example.com/external-name: wrong}}}")
+	s.as(s.tool).delete(s.in(customLeases, "db"))
 	s.deployLogin("login-2")
 	s.as(s.tool).delete(s.in(secrets, "login-1"))
 	s.deploy(manifest("v1", "ConfigMap", s.in(configMaps, "added"), "data: {a: b}"))

@@ -66,10 +66,39 @@ func (t *comparison) lacksOf(c *command) (all []lack) {
 			all = append(all, lack{"the owner may not write " + revisions, revisions})
 		case k == s.in(secrets, "orders-login") && !s.owner.hasCustomResources:
 			all = append(all, lack{"a hidden object owned a restored one", name})
-		case k == s.in(deployments, "api") && t.pre[k] != nil && !s.owner.hasOldSecrets:
-			all = append(all, lack{"a reverted workload needs a deleted Secret that is hidden", "login-1"})
 		}
 		all = append(all, t.hiddenDependents(s, k)...)
+	}
+	return append(all, t.closedSecrets(c)...)
+}
+
+// closedSecrets returns a lack for each Secret that the command needs, if that is gone or new and its past is closed.
+func (t *comparison) closedSecrets(c *command) (all []lack) {
+	s := c.seeds[0]
+	if s.owner.hasOldSecrets {
+		return nil
+	}
+	for _, k := range t.keys() {
+		if k.namespace != s.name || !t.covers(c, k) {
+			continue
+		}
+		after := t.pre[k]
+		writes := t.needsWrite(c, k)
+		if writes {
+			after = t.before[k]
+		} else if c.verb == revertByInNamespace || c.verb == undeleteNamed {
+			continue
+		}
+		needed := requiredBy(k, after)
+		if writes && after != nil && after.GetAnnotations()["meta.helm.sh/release-name"] != "" {
+			needed = append(needed, s.record())
+		}
+		for _, secret := range needed {
+			isOld := t.pre[secret] != nil && t.before[secret] != nil && t.pre[secret].GetUID() == t.before[secret].GetUID()
+			if secret.resource == secrets && !isOld {
+				all = append(all, lack{"a Secret is gone or new, and its past is closed", strings.TrimSuffix(secret.name, ".v1")})
+			}
+		}
 	}
 	return all
 }

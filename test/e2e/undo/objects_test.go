@@ -53,6 +53,9 @@ const (
 	databases    = "databases." + sharedGroup
 	allocations  = "allocations." + sharedGroup
 	releases     = "releases." + sharedGroup
+
+	customSecrets = "secrets." + sharedGroup
+	customLeases  = "leases." + sharedGroup
 )
 
 func gvr(resource string) schema.GroupVersionResource {
@@ -112,6 +115,8 @@ func field[T any](o object, at string) T {
 	typed, _ := value.(T)
 	return typed
 }
+
+const anyFields = "{type: object, x-kubernetes-preserve-unknown-fields: true}"
 
 func newCRD(kind, group, spec string) object {
 	return parse(`{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: %[1]ss.%[2]s},

@@ -6,6 +6,7 @@ package undo
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -42,7 +43,7 @@ func startOperator(t *testing.T, p *plane) *operator {
 	var running sync.WaitGroup
 	running.Go(func() {
 		for ; ctx.Err() == nil; time.Sleep(pollEvery) { // the operator's pace; no check waits for it
-			if err := o.reconcile(ctx); err != nil && ctx.Err() == nil {
+			if err := errors.Join(o.reconcile(ctx), o.reconcileDeployers(ctx)); err != nil && ctx.Err() == nil {
 				t.Logf("the operator tries again: %v", err)
 			}
 		}

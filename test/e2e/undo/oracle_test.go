@@ -29,13 +29,15 @@ var (
 )
 
 const (
-	defaultSeeds = 32
+	defaultSeeds = 40
 	// roundSize is how many seeds run side by side, one for each of the incidents.
 	roundSize = 8
 	// seedStream is chosen so that the default seeds get to all events.
 	seedStream = 50
 	// personStream is the same for the operator's keys and the repairs.
 	personStream = 51
+	// toolStream says whether Terraform takes the place of a seed's tool.
+	toolStream = 53
 	// grace is how long a violation has to last. Caches of kube-apiserver show a write a moment late.
 	grace = 5 * time.Second
 )
@@ -54,6 +56,8 @@ var events = []string{
 	"undo: a Secret is back from the history", "undo: a Secret is back from the backups", "bundle: an earlier namespace",
 	"stop: a finalizer waits", "stop: a Secret is lost", "stop: an obstacle", "way out: a Secret is lost", "way out: a repair",
 	"stop: access needs consent", "undo: a new Pod finds a restored object", "undo: a new Pod finds a reverted object",
+	"back: " + customSecrets, "reverted: " + customSecrets, "back: " + customLeases, "back: " + helmReleases, "pruned: " + helmReleases,
+	"bundle: " + terraform, "verdict: it has another disk", "verdict: it was replaced", "verdict: it was edited",
 }
 
 // allEvents adds each activity, incident, way out and command.
@@ -62,7 +66,7 @@ func allEvents() []string {
 	for _, m := range activities {
 		all = append(all, "world: "+m.name)
 	}
-	for _, i := range slices.Concat(incidents, hardIncidents) {
+	for _, i := range slices.Concat(incidents, hardIncidents, applicationIncidents) {
 		all = append(all, "incident: "+i.name)
 		for _, v := range i.narrow {
 			all = append(all, "command: "+string(v))
@@ -170,6 +174,8 @@ type round struct {
 	retention
 	noise        *noise // nil: the history has room
 	hasCompacted bool
+	// hitsApplications says that the round has the applicationIncidents.
+	hitsApplications bool
 
 	pointInTime int64
 	// before is the dump at the point in time, and beforeIncident the last one before the incidents.
@@ -222,6 +228,10 @@ func newRound(t *testing.T, p *plane, tally *tally, from, to uint64) *round {
 	if from > lastNoisySeed {
 		shuffled = ownerIncidents(n)
 	}
+	r.hitsApplications = (from <= lastQuietSeed && n >= 4 && n%2 == 0) || (from > lastNoisySeed && n%3 == 2)
+	if r.hitsApplications {
+		shuffled = applicationIncidents
+	}
 	for number := from; number <= to; number++ {
 		r.seeds = append(r.seeds, newSeed(r, number, shuffled[(number-1)%roundSize]))
 	}
@@ -237,16 +247,16 @@ type seed struct {
 	name    string
 	widgets string // its own resource
 
-	tool                              string
-	policy, pvcRetention              string
-	limited, canary, olderWidget      bool
-	incident                          incident
-	early, late                       []activity
-	narrow                            verb
-	operatorGoesFirst, hasPredecessor bool
-	repair                            *repair // nil: none
-	owner                             *owner  // nil: the administrator undoes the incident
-	guestRole                         string  // the ClusterRole of a guest in the owner's namespace
+	tool                               string
+	policy, secondPolicy, pvcRetention string
+	limited, canary, olderWidget       bool
+	incident                           incident
+	early, late                        []activity
+	narrow                             verb
+	operatorGoesFirst, hasPredecessor  bool
+	repair                             *repair // nil: none
+	owner                              *owner  // nil: the administrator undoes the incident
+	guestRole                          string  // the ClusterRole of a guest in the owner's namespace
 
 	bundle    []key // in the order of the installation
 	manifests map[key]object
@@ -262,6 +272,8 @@ type seed struct {
 	keys int
 	// replaced are the objects that a repair has made anew.
 	replaced []key
+	// spoiled are those whose old content no undo brings back unasked.
+	spoiled []key
 }
 
 func newSeed(r *round, number uint64, what incident) *seed {
@@ -271,6 +283,9 @@ func newSeed(r *round, number uint64, what incident) *seed {
 	}
 	s.widgets = "widgets." + s.name + ".example.com"
 	s.tool = pick(s, applier, creator, helm)
+	if newRandom(number, toolStream).IntN(4) == 0 {
+		s.tool = terraform
+	}
 	s.policy = pick(s, "Retain", "Retain", "Delete")
 	s.pvcRetention = pick(s, "Retain", "Delete")
 	s.limited = s.oneIn(2)
@@ -278,7 +293,7 @@ func newSeed(r *round, number uint64, what incident) *seed {
 	if s.incident.prepare != nil {
 		s.incident.prepare(s)
 	}
-	if len(s.incident.narrow) > 0 && !s.oneIn(3) {
+	if len(s.incident.narrow) > 0 && (r.hitsApplications || !s.oneIn(3)) {
 		s.narrow = pick(s, s.incident.narrow...)
 	}
 	if r.lacksBackups && slices.Contains(s.incident.narrow, pruneNamespace) { // which can do most harm then
@@ -415,7 +430,7 @@ func (r *round) run() {
 	var narrow []*command
 	for _, s := range r.seeds {
 		if s.narrow != none {
-			narrow = append(narrow, &command{verb: s.narrow, seeds: []*seed{s}})
+			narrow = append(narrow, &command{verb: s.narrow, seeds: []*seed{s}, named: s.toName(now)})
 		}
 	}
 	if len(narrow) > 0 {
@@ -428,9 +443,13 @@ func (r *round) run() {
 // the last dump.
 func (r *round) undo(pre dump, commands ...*command) dump {
 	together(r.t, commands, func(c *command) {
+		if r.hitsApplications {
+			c.foresee(r)
+		}
 		c.run(r, "15s")
 		r.count("command: " + string(c.verb))
 	})
+	r.checkAgreement(commands)
 	if r.noise != nil {
 		r.cureGaps(pre, commands)
 	}
@@ -499,4 +518,4 @@ func (r *round) cleanUp(earlier *round) {
 	})
 }
 
-var slow = []string{deployments, statefulSets, jobs, pods, pvcs, releases}
+var slow = []string{deployments, statefulSets, jobs, pods, pvcs, releases, helmReleases}

@@ -87,8 +87,8 @@ func (s *seed) bindOwner() {
 		s.grant(s.binding("ClusterRole", "keelson-past-secrets", s.name))
 	}
 	if s.owner.hasCustomResources {
-		const rules = "rules: [{apiGroups: [%s, %s.example.com], resources: ['*'], verbs: ['*']}]"
-		s.grant(manifest(rbac, "Role", s.in("", "custom"), rules, sharedGroup, s.name))
+		const rules = "rules: [{apiGroups: [%s, %s, %s.example.com], resources: ['*'], verbs: ['*']}]"
+		s.grant(manifest(rbac, "Role", s.in("", "custom"), rules, sharedGroup, fluxGroup, s.name))
 		s.grant(s.binding("Role", "custom", s.name))
 	}
 }
@@ -117,7 +117,7 @@ func (s *seed) isOpen(k key) bool {
 	switch {
 	case k.namespace != s.name:
 		return k == key{namespaces, "", s.name}
-	case strings.HasSuffix(k.resource, ".example.com"):
+	case strings.HasSuffix(k.resource, ".example.com"), k.resource == helmReleases:
 		return s.owner.hasCustomResources
 	}
 	return k.resource != secrets || s.owner.hasOldSecrets
@@ -174,6 +174,11 @@ func (s *seed) toName(now dump) (named []key) {
 	takesNames := s.narrow == revertNamed || s.narrow == undeleteNamed
 	if !takesNames || !s.keepsNamespace(now) {
 		return nil
+	}
+	if s.incident.named != nil {
+		k := s.incident.named(s)
+		isPossible := (s.owner == nil || s.isOpen(k)) && (s.narrow == revertNamed || now[k] == nil)
+		return slices.DeleteFunc([]key{k}, func(key) bool { return !isPossible })
 	}
 	for _, k := range []key{s.in(configMaps, "extra"), s.in(secrets, "login-1"), s.in(services, "web"), s.in(deployments, "worker")} {
 		isHit := change(now[k], s.beforeIncident[k]) != ""

@@ -167,9 +167,12 @@ func (p *plane) age(t *testing.T) {
 	// The garbage collector looks for new resources at its start, and then twice a minute. So owners and dependents
 	// are of kinds that all seeds share.
 	must(t, p.cluster.StopControllers(t.Context()))
-	for _, kind := range []string{"Database", "Allocation", "Release"} {
-		made := admin.create(newCRD(kind, sharedGroup, "{type: object, x-kubernetes-preserve-unknown-fields: true}"))
-		admin.awaitObject(keyOf(made), func(o object) bool { return field[string](o, "status.acceptedNames.kind") == kind })
+	shared := []object{helmReleaseCRD()}
+	for _, kind := range []string{"Database", "Allocation", "Release", "Secret", "Lease"} {
+		shared = append(shared, newCRD(kind, sharedGroup, anyFields))
+	}
+	for _, crd := range shared {
+		admin.awaitObject(keyOf(admin.create(crd)), func(o object) bool { return field[string](o, "status.acceptedNames.kind") != "" })
 	}
 	must(t, p.cluster.StartControllers(t.Context()))
 	member := p.cluster.Store().Members()[0]

@@ -50,15 +50,18 @@ func (t *comparison) commandFor(k key) (*seed, *command) {
 	return nil, nil
 }
 
-// covers says whether a command may write an object of its seeds. A named object comes back with its dependents.
+// covers says whether a command may write an object of its seeds. A named object comes back with its dependents,
+// and with what it needs or has deployed.
 func (t *comparison) covers(c *command, k key) bool {
 	switch {
-	case slices.Contains(c.excluded, key{resource: k.resource, name: k.name}), slices.Contains(c.excluded, key{resource: k.resource}):
+	case c.excludes(k):
 		return false
 	case c.owner != nil && !c.seeds[0].isOpen(k):
 		return false
 	}
-	isNamed := func(named key) bool { return named == k || owns(t.beforeIncident[named], t.beforeIncident[k]) }
+	isNamed := func(named key) bool {
+		return named == k || owns(t.beforeIncident[named], t.beforeIncident[k]) || t.comesWith(named, k)
+	}
 	return c.named == nil || slices.ContainsFunc(c.named, isNamed)
 }
 
@@ -125,8 +128,8 @@ func (t *comparison) checkQuestion() {
 
 func isAccess(k key) bool { return strings.HasSuffix(k.resource, ".rbac.authorization.k8s.io") }
 
-// checkConsent wants the person to have named each role and binding that is back, unless it went with its namespace.
-// Each change of one takes a permission away.
+// checkConsent wants the person to have named each role and binding that is back, unless it went with its namespace
+// or with the workloads that it is for. Each change of one takes a permission away.
 func (t *comparison) checkConsent() {
 	for k, o := range t.post {
 		s, c := t.commandFor(k)
@@ -134,13 +137,14 @@ func (t *comparison) checkConsent() {
 			continue
 		}
 		isBack := isAccess(k) && change(o, t.pre[k]) != ""
-		if isBack && !strings.Contains(c.consent, k.resource+"/"+k.name) {
+		wentWithWorkloads := k.name == s.name+"-guest" && t.pre[s.in("serviceaccounts", "app")] == nil
+		if isBack && !wentWithWorkloads && !strings.Contains(c.consent, k.resource+"/"+k.name) {
 			t.addViolation(k, "it is back without the person's consent")
 		}
 	}
 }
 
-// checkFirstRun checks rules 1, 2, 4 and 5.
+// checkFirstRun checks rules 1, 2, 4, 5 and 6.
 func (t *comparison) checkFirstRun() {
 	for _, k := range t.keys() {
 		s, c := t.commandFor(k)
@@ -162,6 +166,8 @@ func (t *comparison) checkFirstRun() {
 			t.addViolation(k, "it is back without its data, and the exit code or the report hides that")
 		case slices.ContainsFunc(wanted, func(w map[string]any) bool { return difference(got, w) == "" }):
 			t.note(s, c.verb, k)
+		case k == s.obstacle && c.says("admission control sets") && hasAll(got, wanted[0]):
+			t.events = append(t.events, "way out: "+s.incident.name)
 		case !isTold:
 			t.addViolation(k, "%s, and the exit code or the report hides that", difference(got, wanted[0]))
 		case !t.isObstructed(s, c.verb, k):
@@ -178,11 +184,22 @@ func (t *comparison) checkFirstRun() {
 		t.checkReport(c)
 		t.checkHint(c)
 	}
+	t.checkVerdict()
 	t.checkConsent()
 	t.checkNewPods()
 	t.checkPods()
 	t.checkFiles()
 	t.checkWorking()
+}
+
+// hasAll says whether a content has all fields of another one. Admission control may have added more.
+func hasAll(got, wanted map[string]any) bool {
+	for at, value := range wanted {
+		if got[at] != value {
+			return false
+		}
+	}
+	return true
 }
 
 // checkSecondRun checks rule 3.
@@ -195,7 +212,8 @@ func (t *comparison) checkSecondRun() {
 	for _, c := range t.commands {
 		t.checkReport(c)
 		for _, r := range c.rows {
-			if slices.Contains([]string{"created", "reverted", "pruned"}, r.Result) {
+			isUndoneByAdmission := strings.Contains(r.Reason, "admission control sets")
+			if slices.Contains([]string{"created", "reverted", "pruned"}, r.Result) && !isUndoneByAdmission {
 				t.addViolation(r.key(), "a second run says that it is %s", r.Result)
 			}
 		}
@@ -290,8 +308,9 @@ func (t *comparison) comparable(k key, o object) map[string]any {
 func (t *comparison) isObstructed(s *seed, v verb, k key) bool {
 	lacksCRD := v == undeleteNamespace && k.resource == s.widgets && t.pre[key{crds, "", s.widgets}] == nil
 	isLost := t.lacksBackups && k.resource == secrets
-	isReplaced := v.undeletes() && slices.Contains(s.replaced, k) // which changes no object that exists
-	return k == s.obstacle || lacksCRD || isLost || isReplaced || t.hasLostDisk(k)
+	isReplaced := (v.undeletes() || v == revertNamed) && slices.Contains(s.replaced, k) // which don't change this object
+	isClosed := s.owner != nil && !s.isOpen(k) && k.resource == secrets && change(t.pre[k], t.before[k]) != ""
+	return k == s.obstacle || slices.Contains(s.spoiled, k) || lacksCRD || isLost || isReplaced || isClosed || t.hasLostDisk(k)
 }
 
 // checkReport reports a failure without a cause.
@@ -312,14 +331,14 @@ func (t *comparison) checkReport(c *command) {
 	}
 }
 
-// checkHint wants a narrow command to point to the wide one if deleted objects are still missing.
+// checkHint wants a narrow command to point to the wide one if deleted objects of its namespace are still missing.
 func (t *comparison) checkHint(c *command) {
 	if c.verb != undeleteNamespace && c.verb != undeleteNamespaceSince {
 		return
 	}
 	s := c.seeds[0]
 	missing := slices.IndexFunc(s.bundle, func(k key) bool {
-		isMissing := s.roles[k] == declared && t.post[k] == nil
+		isMissing := s.roles[k] == declared && t.post[k] == nil && k.namespace == s.name
 		return isMissing && !t.isObstructed(s, c.verb, k)
 	})
 	switch {
