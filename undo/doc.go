@@ -7,6 +7,12 @@
 // cluster and has no clock. undelete is a plan that only creates. The caller reads what PastNeeds and PresentNeeds ask
 // for (needs.go), and carries the steps out.
 //
+// One graph says what belongs together (graph.go, with templates.go and deployers.go). It decides what comes back with
+// an object (along.go) and in which order (links.go), and shows the deployment tools of a namespace (tools.go).
+//
+// One verdict decides whether the undo has succeeded (verdict.go, and closed.go for Secrets whose past is closed). The
+// caller asks Plan.Judge for it, before or after the steps are carried out.
+//
 // Two files say why an object is not written:
 //
 //   - scope.go: which objects a command looks at. The others are not in the plan.
@@ -17,8 +23,11 @@
 //   - objects.go has the versions of objects, and deletion.go finds what was deleted with what.
 //   - create.go chooses the version that comes back. order.go gives creations and reverts one order (with rollouts.go).
 //   - change.go finds the fields to put back, for one field manager with manager.go. authored.go says which fields may
-//     go back, and convert.go deals with a new storage version. autoscalers.go says whose replicas stay.
-//   - disks.go holds back each step that could delete a disk, and pending.go finds deletions that have not ended.
+//     go back, and convert.go deals with a new storage version. autoscalers.go and idle.go say whose
+//     replicas stay.
+//   - rivals.go finds the prunes that hold what another step needs. admission.go says which webhook sees a step.
+//   - disks.go holds back each step that could delete a disk, and pending.go finds deletions that have not ended
+//     (with controllers.go).
 //   - unread.go stops a plan that lacks content which a further flag would give.
 //   - confined.go stops a plan that needs more than the history service shows to its user.
 //   - access.go (with rules.go) and status.go stop a plan until the user has answered a question.
@@ -31,6 +40,7 @@
 //
 // What always holds, and what the oracle in test/e2e/undo checks:
 //   - What was declared is as it was, or the plan names it as unmet.
+//   - Each workload has the disks, Secrets and ConfigMaps that it had, or the plan names those as unmet.
 //   - No record of the world changes, and no disk is deleted, unless the user names it.
 //   - Nothing that exists is deleted, except by a prune. No PVC is deleted to change it.
 //   - Two objects that have followed each other under one name are never mixed.

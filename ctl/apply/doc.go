@@ -4,9 +4,11 @@
 // Package apply carries out the plan of an undo. It writes only through kube-apiserver. A write to the store would skip
 // admission, and the garbage collector remembers that an owner's UID is gone.
 //
-//  1. check.go asks kube-apiserver for a dry run of each step. confined.go finds the steps that need an administrator.
-//  2. stages.go writes the steps in their order: create.go with volumes.go, addresses.go, status.go and rollouts.go,
-//     and patch.go. After a failure, no later stage changes or deletes anything.
+//  1. check.go asks kube-apiserver for a dry run of each step. cures.go says which refusals an earlier step may end,
+//     and confined.go finds the steps that need an administrator.
+//  2. stages.go writes the steps in their order, with create.go, patch.go and swap.go. After a failure, no later stage
+//     changes or deletes anything. What only some objects need is in volumes.go, addresses.go, status.go, rollouts.go,
+//     owners.go, pods.go and deployers.go.
 //  3. readback.go compares each written object with the plan.
 //
 // What always holds, and what the oracle in test/e2e/undo checks:

@@ -7,11 +7,11 @@
 // Input.Gather (gather.go) takes these steps:
 //
 //  1. filters.go turns the flags into a scope.
-//  2. past.go reads the versions that the arguments cover, and then those that undo.PastNeeds asks for (with query.go
-//     and links.go). input.go holds the versions, and fallback.go adds what only backups have.
+//  2. past.go reads the versions that the arguments cover, and then those that undo.PastNeeds asks for (with query.go,
+//     links.go and needs.go). input.go holds the versions, and fallback.go adds what only backups have.
 //  3. crowded.go ends the command if it needs a resource that has lost its versions before the others.
-//  4. present.go adds what undo.PresentNeeds asks for (with finder.go and pending.go).
+//  4. present.go adds what undo.PresentNeeds asks for (with finder.go, pending.go and closed.go).
 //
-// confined.go keeps the reads of a namespace's owner inside that namespace. After the plan, together.go and
+// confined.go keeps the reads of a namespace's owner inside that namespace. After the plan, hints.go and
 // elsewhere.go name what else the mistake may have deleted.
 package gather

@@ -7,8 +7,8 @@
 //  1. Package gather reads the objects.
 //  2. Package undo makes the plan, by a pure function.
 //  3. The command stops at known trouble. stop.go waits for pending deletions, and answers.go says what to run.
-//     repeat.go has the flags that a printed command keeps.
+//     reach.go keeps undelete inside the context's namespace. repeat.go has the flags that a printed command keeps.
 //  4. Package apply writes the plan, to the cluster that connect.go has checked. Without --apply, print.go prints
 //     manifests, and revert.go prints differences.
-//  5. report.go says what has become of each object.
+//  5. The plan gives its verdict, and report.go says what has become of each object.
 package revert

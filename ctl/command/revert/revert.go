@@ -46,8 +46,9 @@ one incident, use --until, -l and --exclude.
 The command writes nothing while an object is still being deleted. If the plan changes or deletes
 objects, the command also writes nothing if an old version is lost, if kube-apiserver rejects a step
 in a dry run, or if a step could delete the data of a PVC or PV that you have not named. Pass
---partial to perform the other steps anyway. No object is ever deleted in order to change it. At the
-end, the command reads each object back, and exits with 1 if any object differs from the plan.
+--partial to perform the other steps anyway. No object is ever deleted in order to change it. The
+command exits with 1 if an object that it reads back differs from the plan, or if a workload lacks a
+disk, Secret or ConfigMap that it had.
 
 ` + questionsHelp + `
 

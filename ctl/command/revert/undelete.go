@@ -25,18 +25,20 @@ import (
 )
 
 const undeleteHelp = `Restore deleted objects as they were before their deletion began. A namespace is restored with its
-contents, a CRD with its custom resources, and an owner with its dependents.
+contents, an owner with its dependents, a workload with the Secrets, ConfigMaps and PVCs that it needs,
+and a deployer such as a HelmRelease with what it had deployed.
 
 By default, the command only prints manifests, and skips Secrets unless you pass --reveal. --dry-run
 shows the plan. --apply creates the objects through kube-apiserver, with their owner references,
 their field managers and the PVs of their PVCs. It does not overwrite an existing object, so you can
 interrupt it and run it again. It writes nothing while an object is still being deleted, unless you
-pass --partial. At the end, it reads each object back, and exits with 1 if any object differs.
+pass --partial. It exits with 1 if an object that it reads back differs, or if a workload lacks a disk,
+Secret or ConfigMap that it had.
 
 --since restores the objects that were deleted after a point in time, as they were at that time.
 Objects that were created later are listed, and are restored only if you name them. Without TYPE,
---since covers the objects that people and deployment tools have created, in the whole cluster or in
-the namespace of -n. To narrow the plan to one incident, use --until, -l and --exclude.
+--since covers the objects that people and deployment tools have created, in the namespace of -n or
+with -A in the whole cluster. To narrow the plan to one incident, use --until, -l and --exclude.
 
 The command skips objects that a controller recreates, such as the Pods of a Deployment; objects
 that have finished and would run again, such as a completed Job; and objects that record external
@@ -71,10 +73,10 @@ func NewUndeleteCommand(a *cli.Env) *cobra.Command {
   keelsonctl undelete ns/shop --apply
 
   # Restore what was deleted after 14:05, in the whole cluster
-  keelsonctl undelete --since 14:05 --apply
+  keelsonctl undelete -A --since 14:05 --apply
 
   # Show the plan for the deletions between 14:05 and 14:10, except one CronJob
-  keelsonctl undelete --since 14:05 --until 14:10 --exclude cronjob/tidy --dry-run`,
+  keelsonctl undelete -A --since 14:05 --until 14:10 --exclude cronjob/tidy --dry-run`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if u.since == "" && len(args) == 0 {
 				return errors.New("no objects to restore were specified. Pass TYPE[/NAME], such as ns/shop, or --since TIME")

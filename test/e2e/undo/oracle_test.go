@@ -332,6 +332,10 @@ func (s *seed) drawRenewalAndRepair(random *rand.Rand) {
 	if k := random.IntN(len(repairs) + 1); k < len(repairs) && s.narrow != revertBy {
 		s.repair = &repairs[k]
 	}
+	// Without a point in time, a needed object comes back with the edit that preceded its deletion.
+	if s.hitsApplications && s.repair == &repairs[2] {
+		s.repair = &repairs[1]
+	}
 	s.hasPredecessor = random.IntN(3) > 0
 }
 
