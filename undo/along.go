@@ -178,8 +178,14 @@ func (p *planner) selectNeeds(edgesOf func(subject) []*edges) {
 	for _, s := range p.subjects() {
 		for _, e := range edgesOf(s) {
 			for _, n := range p.needsOf(s, e) {
-				if d := p.endOf(p.had(s, n)); d != nil && p.comesAlong(s, d) {
+				h, had := p.had(s, n)
+				d := p.endOf(h, had)
+				switch {
+				case d == nil:
+				case p.comesAlong(s, d):
 					p.selectAsNeeded(d)
+				case d.existsAgain() && had.Withheld && !n.isOptional && !p.isExcluded(d):
+					p.uncompared = append(p.uncompared, MissingContent{h, had.Revision, h.after(had.Revision).Revision})
 				}
 			}
 		}

@@ -56,7 +56,7 @@ type MissingContent struct {
 func PastNeeds(objects *Objects, scope Scope) Past {
 	p := newPlanner(objects, scope)
 	p.selectNeeds(p.possibleEdges)
-	past := Past{Containers: len(p.selected) > 0, Missing: p.missingContents(), Workloads: p.namespacesOfWorkloads()}
+	past := Past{Containers: len(p.selected) > 0, Missing: append(p.missingContents(), p.uncompared...), Workloads: p.namespacesOfWorkloads()}
 	past.Needed, past.Claims = p.unsearchedNeeds()
 	for _, d := range p.selected {
 		past.Volumes = past.Volumes || d.Is(PVCs)

@@ -70,6 +70,8 @@ type planner struct {
 	selected map[*KeyHistory]*deletion
 	// needed are the selected deletions of objects that others need.
 	needed map[*KeyHistory]bool
+	// uncompared are the needed objects that were replaced, and whose old content only a backup can have.
+	uncompared []MissingContent
 	// steps has those of the plan, once they are all made.
 	steps map[ID]*Step
 	// creations has the step of each selected deletion that was planned.

@@ -149,14 +149,27 @@ func (v *verdict) judgeContent(s subject, h *KeyHistory, had *Version, now *KeyH
 	if had == now.Last() || (isComparable && len(v.changedKeys(h, had, after)) == 0) {
 		return
 	}
-	switch {
-	case v.wasReplaced(h, had, now):
+	switch isReplaced := v.wasReplaced(h, had, now); {
+	case isReplaced && !isComparable:
+		v.fail(h, fmt.Sprintf("%s needs it, but it was replaced, and the two objects can't be compared, because %s. "+
+			"To keep the current content, pass --exclude %s", s.Name(), v.whyIncomparable(had), h.Name()))
+	case isReplaced:
 		v.fail(h, fmt.Sprintf("%s needs it, but it was replaced, and the new object has other content. %s", s.Name(), v.adviseOnContent(h, had)))
 	case err == nil && v.coversEdit(h, had) && v.wasEditedByTool(h, had, after):
 		v.fail(h, fmt.Sprintf("%s needs it, but its changed content is not reverted. %s", s.Name(), v.adviseOnContent(h, had)))
 	default:
 		v.changed = append(v.changed, h.Where())
 	}
+}
+
+func (v *verdict) whyIncomparable(had *Version) string {
+	switch {
+	case had.Withheld:
+		return v.lost()
+	case had.readable && v.Manifests && !v.Reveal:
+		return "one of them is masked without --reveal"
+	}
+	return "one of them can't be read"
 }
 
 // wasReplaced says whether another object has taken the name of a version's object. One that began with the old

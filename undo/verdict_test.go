@@ -26,6 +26,11 @@ func TestAReplacedSecretFailsTheVerdict(t *testing.T) {
 		"undelete deploy/web --exclude=secret/login": {web},
 		"revert": {web, "revert secret/login {a:Zw==}"},
 	})
+	lost := slices.Concat(begin, []string{oldLogin, "forget secret/login"})
+	check(t, lost, plans{"undelete deploy/web": {web, "left out! secret/login" + needsIt + "it was replaced, and the two objects can't be compared..."}})
+	if missing := PastNeeds(objectsOf(lost...), scopeOf("undelete deploy/web", lost)).Missing; len(missing) != 1 {
+		t.Errorf("the backups are asked for %v", missing)
+	}
 	// An earlier undo has restored the Secret, and a program has renewed it since.
 	check(t, slices.Concat(begin, []string{oldLogin, "put secret/login by=rotator {data: {a: Yg==}}"}), plans{"undelete deploy/web": {web}})
 	check(t, []string{oldLogin, "put deploy/web" + reading("secret/login?"), "del deploy/web secret/login", "put secret/login"},

@@ -135,23 +135,28 @@ func (a *Applier) send(ctx context.Context, r kube.Resource, s *undo.Step, both 
 	if err != nil {
 		return nil, err
 	}
+	now := both[0]
 	target := both[1].DeepCopy()
-	resizes := s.Is(undo.Pods) && copyResources(target, both[0])
+	if s.Is(undo.Pods) {
+		if now, err = a.resize(ctx, r, now, target); err != nil {
+			return nil, err
+		}
+	}
 	write := func() (*unstructured.Unstructured, error) {
-		if fields.SetsNull(both[0].Object, target.Object) { // in a merge patch, that would remove the field
+		if fields.SetsNull(now.Object, target.Object) { // in a merge patch, that would remove the field
 			return a.Update(ctx, r, target, reverter)
 		}
-		return a.Patch(ctx, r, both[0], fields.MergePatch(both[0].Object, target.Object), reverter)
+		return a.Patch(ctx, r, now, fields.MergePatch(now.Object, target.Object), reverter)
 	}
 	live, err := write()
 	for giveWay(s, old, target, err) {
 		live, err = write()
 	}
-	if err == nil && resizes {
-		live, err = a.resize(ctx, r, live, both[1])
-	}
 	if err != nil {
 		return nil, err
+	}
+	if s.Is(undo.Pods) && a.DryRun() { // it has not stored the resize
+		copyResources(live, both[1])
 	}
 	return live, a.noteResponse(s, both[1], live)
 }

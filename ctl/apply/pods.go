@@ -122,15 +122,21 @@ func copyResources(pod, from *unstructured.Unstructured) (changed bool) {
 	return changed
 }
 
-// resize gives a Pod the resources of its wanted version, which only the subresource resize can do. A dry run has not
-// stored the Pod's other changes, so only the resources of its answer count.
-func (a *Applier) resize(ctx context.Context, r kube.Resource, live, wanted *unstructured.Unstructured) (*unstructured.Unstructured, error) {
-	request := live.DeepCopy()
-	copyResources(request, wanted)
-	resized, err := a.Resize(ctx, r, request, reverter)
-	if err != nil || !a.DryRun() {
-		return resized, err
+// resize gives a Pod the resources of a target, which only the subresource resize can do. It comes before the Pod's other
+// changes, because it is refused more often. resize returns the stored Pod, and makes the target fit that Pod.
+func (a *Applier) resize(ctx context.Context, r kube.Resource, now, target *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+	request := now.DeepCopy()
+	if !copyResources(request, target) {
+		return now, nil
 	}
-	copyResources(request, resized)
-	return request, nil
+	resized, err := a.Resize(ctx, r, request, reverter)
+	if err != nil {
+		return nil, err
+	}
+	if !a.DryRun() {
+		now = resized
+	}
+	copyResources(target, now)
+	target.SetResourceVersion(now.GetResourceVersion())
+	return now, nil
 }

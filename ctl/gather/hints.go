@@ -13,6 +13,7 @@ import (
 
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/registry"
+	"keelson.io/keelson/registry/object/manifest"
 	"keelson.io/keelson/undo"
 	"keelson.io/keelson/undo/nature"
 )
@@ -120,7 +121,7 @@ func (p *Input) hintOnContents(ctx context.Context, namespace *undo.Step, planne
 		h := undo.NewKeyHistory(key, v.Object)
 		return !v.Deleted || v.Revision <= created || isKnown[h.ID()] || p.Scope.Excludes(h)
 	})
-	if err != nil || p.dropOwned(ctx, q, deletions) != nil || len(deletions) == 0 {
+	if err != nil || p.dropRoutine(ctx, q, deletions) != nil || len(deletions) == 0 {
 		return ""
 	}
 	var names []string
@@ -134,16 +135,18 @@ func (p *Input) hintOnContents(ctx context.Context, namespace *undo.Step, planne
 		undo.Few(names), p.Scope.Commands.Preview(wider, since, namespace.End.Revision))
 }
 
-// dropOwned removes the deletions of objects that had an owner, because a busy cluster deletes Pods all the time.
-func (p *Input) dropOwned(ctx context.Context, q versions.Query, deletions map[string]versions.Version) error {
+// dropRoutine removes the deletions of objects that had an owner or had ended. A busy cluster deletes Pods and Jobs all
+// the time.
+func (p *Input) dropRoutine(ctx context.Context, q versions.Query, deletions map[string]versions.Version) error {
 	if q.Keys = slices.Sorted(maps.Keys(deletions)); len(q.Keys) == 0 {
 		return nil
 	}
-	q.Detail = versions.Links
+	q.Detail = versions.Whole
+	q.Masked = true
 	q.OnlyDeletions = false
 	_, err := p.ownSource().Read(ctx, q, func(v versions.Version) error {
-		var l links
-		if l.add(v); len(l.owners) > 0 {
+		o, err := manifest.Decode(v.Value) // a deletion has no value
+		if err == nil && (len(o.GetOwnerReferences()) > 0 || manifest.LeftOut(o) != "") {
 			delete(deletions, v.Key)
 		}
 		return nil
