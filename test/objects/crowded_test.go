@@ -133,7 +133,7 @@ func TestUndoLacksCrowdedResource(t *testing.T) {
 	late := beginsLate("configmaps")
 	ask(t, "backups", m.endpoint, []question{
 		{undelete + "ns/attic --fallback " + backups, 0, all, "from the backup"},
-		{undelete + "--since rev:5 --fallback " + backups, 0, all, "from the backup"},
+		{undelete + "-A --since rev:5 --fallback " + backups, 0, all, "from the backup"},
 		{undelete + "cm/settings -n attic --fallback " + backups, 0, "namespace/attic\nconfigmap/settings\n", "from the backup"},
 		{undelete + "--since rev:4 --fallback " + backups, 1, "", "To go back further, look for other backups"},
 		{undelete + "cm -n attic --fallback " + backups, 1, "", "pass --since with an earlier point in time"},
@@ -150,7 +150,7 @@ func TestUndoLacksCrowdedResource(t *testing.T) {
 		{undelete + "ns/attic --exclude configmaps", 0, others, "warning: " + late},
 		{undelete + "ns/attic --exclude cm/settings", 1, "", late},
 		{undelete + "--since " + before, 1, "", "To undo only what happened later, pass --since rev:16."},
-		{undelete + "--since " + before + " --exclude cm", 0, others, late},
+		{undelete + "-A --since " + before + " --exclude cm", 0, others, late},
 		{undelete + "svc/old -n attic", 1, "", late}, // it may have had dependents
 		{undelete + "cm/settings -n attic", 1, "", late},
 		{undelete + "cm -n attic", 1, "", "pass --since rev:16."},
@@ -168,19 +168,19 @@ func TestWhichResourcesAnUndoNeeds(t *testing.T) {
 	const all = "namespace/attic\nconfigmap/settings\nsecret/token\nservice/old\n"
 	for key, questions := range map[string][]question{
 		"/registry/minions/noisy": {
-			{undelete, 0, all, "warning: " + beginsLate("nodes")},
+			{undelete + " -A", 0, all, "warning: " + beginsLate("nodes")},
 			{undelete + " --include nodes", 1, "", "pass --exclude nodes"},
 		},
 		"/registry/pods/other/noisy": {{undelete, 1, "", "pass --exclude pods. Controllers will recreate"}},
 		// No CRD tells of this resource.
 		"/registry/example.com/reports/attic/noisy": {
-			{undelete, 0, all, "warning: " + beginsLate("reports.example.com")},
+			{undelete + " -A", 0, all, "warning: " + beginsLate("reports.example.com")},
 			{"who -A --since rev:10", 0, "", "warning: " + beginsLate("reports.example.com")},
 		},
 		"/registry/secrets/other/noisy": {
 			{"get secrets,svc -n attic -o name --at rev:5", 0, "service/old\n", "warning: " + beginsLate("secrets")},
 			{"who secrets -n attic --since rev:6", 0, "RESOURCE WRITES OBJECTS SIZE CHANGED BY\nsecrets 1 1 0B (deletion)\n", ""},
-			{undelete + " cm -n attic", 0, "namespace/attic\nconfigmap/settings\n", "Other objects were deleted"},
+			{undelete + " cm -n attic", 0, "namespace/attic\nconfigmap/settings\n", "secrets/token -n attic was deleted, too, and may be a dependent"},
 			{undelete + " -n attic", 1, "namespace/attic\nconfigmap/settings\nservice/old\n", "pass --exclude secrets"},
 		},
 		"/registry/namespaces/noisy": {{undelete + " --exclude ns", 1, "", "because the history only begins at revision 16"}},

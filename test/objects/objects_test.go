@@ -130,24 +130,6 @@ deployments.apps   1        1         404B   kube-controller-manager
 `, ""},
 }
 
-// hinted is a question whose hint needs the times of writes, which an etcd lacks.
-var hinted = []question{
-	{"undelete svc/old -n attic --since rev:16", 0, `apiVersion: v1
-kind: Namespace
-metadata:
-  name: attic
-spec: {}
----
-apiVersion: v1
-kind: Service
-metadata:
-  name: old
-  namespace: attic
-spec:
-  clusterIP: 10.96.0.7
-`, "--since rev:18 --until rev:24 -A --dry-run --"},
-}
-
 // undeletions are questions about a member and its data directory.
 var undeletions = []question{
 	{"undelete ns/attic -o name", 0, `customresourcedefinition.apiextensions.k8s.io/anchors.harbor.example.com
@@ -228,7 +210,7 @@ func TestSources(t *testing.T) {
 			if kind == harness.Etcd {
 				ask(t, "a running member", "--endpoints="+server.Endpoint(), states, histories, withRescue(t, undeletions), etcds)
 			} else {
-				ask(t, "a running member", "--endpoints="+server.Endpoint(), states, histories, undeletions, hinted)
+				ask(t, "a running member", "--endpoints="+server.Endpoint(), states, histories, undeletions)
 			}
 			server.Stop()
 			ask(t, "a data directory", "--data-dir="+server.DataDir(), states, histories, undeletions)
@@ -236,7 +218,6 @@ func TestSources(t *testing.T) {
 			if kind == harness.Etcd {
 				return
 			}
-			ask(t, "a data directory with times", "--data-dir="+server.DataDir(), hinted)
 			server.WithArgs(harness.KeepNoSecrets).Restart()
 			if _, err := client.Compact(t.Context(), 24, clientv3.WithCompactPhysical()); err != nil {
 				t.Fatal(err)

@@ -60,7 +60,7 @@ func TestSecretsStayInTheMember(t *testing.T) {
 		"get secrets -A -o yaml":        "a: '***'",
 		"history secret/changed -n attic -o json":                `"data.a"`,
 		"diff secret/changed -n attic --from rev:5 --to rev:6":   "*** (after)",
-		"undelete cm/settings -n attic":                          "secrets/gone",
+		"undelete cm/settings -n attic":                          "name: settings",
 		"undelete --since rev:10 -n attic":                       "name: settings",
 		"undelete secret/gone -n shpo":                           "attic",
 		"revert cm -n attic --to rev:10":                         "settings",
@@ -252,7 +252,7 @@ func TestBusyNeighbours(t *testing.T) {
 		}
 	}
 	recorder := harness.StartRecorder(t, server)
-	for _, line := range []string{"undelete deploy/web -n attic", "undelete --since rev:4"} {
+	for _, line := range []string{"undelete deploy/web -n attic", "undelete -A --since rev:4"} {
 		out, errs, code := run(t, append(strings.Fields(line), "--prefix=/registry", "--endpoints="+recorder.Endpoint())...)
 		// The check of the prefix lists the first keys of the store.
 		if sent := recorder.Take(); code != 0 || strings.Count(sent, "/busy") > 2 {

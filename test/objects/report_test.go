@@ -58,24 +58,26 @@ func TestObjectsElsewhere(t *testing.T) {
 func TestHintKeepsFlags(t *testing.T) {
 	t.Parallel()
 	m := startMistakes(t, "--bcrypt-cost=4")
+	m.namespace("")
 	var keys []string
-	for _, name := range []string{"one", "two", "unwanted"} {
-		keys = append(keys, m.object("ConfigMap", name, ", annotations: {meta.helm.sh/release-name: a}", ""))
+	for _, name := range []string{"early", "unwanted"} {
+		keys = append(keys, m.object("ConfigMap", name, "", ""))
 	}
 	for _, key := range keys {
 		m.remove(key)
 	}
-	m.remove(m.object("ConfigMap", "younger", ", annotations: {meta.helm.sh/release-name: a}", ""))
+	m.namespace(`, deletionTimestamp: "2026-12-19T13:00:00Z"`)
+	m.remove(attic)
 	_, errAdd := m.client.UserAdd(t.Context(), "root", "sesame")
 	_, errGrant := m.client.UserGrantRole(t.Context(), "root", "root")
 	_, errEnable := m.client.AuthEnable(t.Context())
 	if err := errors.Join(errAdd, errGrant, errEnable); err != nil {
 		t.Fatal(err)
 	}
-	want := `"keelsonctl undelete --since rev:4 --until rev:6 -n attic --dry-run --exclude=cm/unwanted --context=prod --prefix=/registry`
+	want := `"keelsonctl undelete namespaces/attic --since rev:4 --until rev:8 -n attic --dry-run --exclude=cm/unwanted --context=prod --prefix=/registry`
 	for _, user := range []string{"root:sesame", "root --password sesame"} {
-		m.says("undelete cm/one -n attic --exclude cm/unwanted --context prod --prefix /registry --user "+user,
-			want, m.endpoint, "--user=root", "!sesame", "Left out here: configmaps/two -n attic\n")
+		m.says("undelete ns/attic --exclude cm/unwanted --context prod --prefix /registry --user "+user,
+			want, m.endpoint, "--user=root", "!sesame", "are not restored: configmaps/early. ")
 	}
 }
 

@@ -116,7 +116,7 @@ var withoutSecrets = []question{
 (time) 6 create 0B (unknown) -
 (time) 7 delete 0B (deletion) -
 `, ""},
-	{"undelete --since rev:6 -o name", 0, "configmap/settings\n", "Left out"},
+	{"undelete -A --since rev:6 -o name", 0, "configmap/settings\n", "Left out"},
 	{"revert -n attic --to rev:6", 1, settingsCreated, "NAMESPACE"},
 }
 
