@@ -62,7 +62,9 @@ func (p *planner) whyNotCreated(c *creation) skip {
 	if c.step.needed && c.Is(Namespaces, CRDs, PVs) {
 		return skip{}
 	}
-	if !p.isAskedFor(c.deletion) && !c.step.needed {
+	// "kubectl create" would fail at the blank ServiceAccount that each new namespace gets.
+	wouldCollide := p.Manifests && c.Is(serviceAccounts) && c.reason == manifest.Controlled
+	if !p.isAskedFor(c.deletion) && (!c.step.needed || wouldCollide) {
 		if why := p.whyOnlyOnRequest(c); why != (skip{}) {
 			return why
 		}

@@ -26,7 +26,6 @@ func TestUndoDoesNoHarm(t *testing.T) {
 		for name, test := range map[string]func(operator){
 			"scale down": revertScaleDown, "operator": revertOperator, "held claim": revertHeldPVC, "canary": undeleteCanary,
 			"stuck rollout": undeleteStuckRollout, "admission": undeleteAdmitted, "node ports": revertNodePorts, "kept fields": revertKeptFields,
-			"release": undeleteRelease,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -114,7 +113,7 @@ func revertHeldPVC(o operator) {
 	o.has("deploy/db -n held", "{.spec.replicas}", "1")
 	o.kubectl(`patch pv doomed -p {"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`)
 	o.keelsonctl("revert pv --include pv --apply --to "+then, 1, "this step could delete the data of the PV doomed")
-	o.keelsonctl("revert deploy -n held --apply --to "+then, 0)
+	o.keelsonctl("revert deploy -n held --apply --exclude pvc/data --to "+then, 0)
 	o.kubectl("wait pvc/data -n held --for=delete --timeout=120s")
 	o.keelsonctl("undelete pvc/data -n held --apply", 0, "with its old PV doomed")
 }
@@ -157,8 +156,8 @@ func undeleteAdmitted(o operator) {
 	o.keelsonctl("undelete ns/limits --apply", 0)
 	o.has("pod/cache -n limits", "{.spec.containers[0].resources}", "{}")
 	o.kubectl("delete pod cache -n limits")
-	o.keelsonctl("undelete pod/cache -n limits --dry-run", 0, "would store a different value")
-	o.keelsonctl("undelete pod/cache -n limits --apply -o json", 1, `"fields": [`, "spec.containers[c].resources.limits.memory")
+	o.keelsonctl("undelete pod/cache -n limits --dry-run", 0, "admission control sets")
+	o.keelsonctl("undelete pod/cache -n limits --apply", 0, "admission control sets", "spec.containers[c].resources")
 }
 
 // revertNodePorts puts two ports back, of which another Service has taken one.
@@ -187,18 +186,9 @@ func revertKeptFields(o operator) {
 	o.kubectl(`patch deploy/auto -n kept --field-manager=operator --type=merge -p {"metadata":{"finalizers":["example.com/balancer"]}}`)
 	o.kubectl("scale deploy/manual -n kept --replicas=3")
 	o.kubectl("set image deploy/auto ds/agent -n kept c=i:2")
-	o.keelsonctl("revert -n kept --apply --to "+then, 0, "spec.replicas is not reverted to 1, because autoscaler scales it")
+	o.kubectl("autoscale deploy/auto -n kept --min=3 --max=3")
+	o.keelsonctl("revert -n kept --apply --to "+then, 0, "spec.replicas is not reverted to 1")
 	o.has("deploy,ds -n kept", "{.items[*].spec.replicas},{..image},{..finalizers[*]}", "3 1,i:1 i:1 i:1,example.com/balancer")
-}
-
-// undeleteRelease follows the hint of a narrow command.
-func undeleteRelease(o operator) {
-	const release = "annotations: {meta.helm.sh/release-name: lamp, meta.helm.sh/release-namespace: lamp}"
-	o.kubectl("create ns lamp")
-	o.create("lamp", "{apiVersion: v1, kind: ServiceAccount, metadata: {name: lamp, "+release+"}}\n---\n"+
-		"{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: lamp, "+release+"}}")
-	o.kubectl("delete sa/lamp clusterrole/lamp -n lamp")
-	o.keelsonctl("undelete sa -n lamp --apply", 0, `"keelsonctl undelete --since rev:`, "clusterroles.rbac.authorization.k8s.io/lamp")
 }
 
 func undeleteDeadAPI(o operator) {

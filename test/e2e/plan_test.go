@@ -4,9 +4,7 @@
 package e2e
 
 import (
-	"encoding/base64"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"net/http"
@@ -38,6 +36,7 @@ func TestUndoPlan(t *testing.T) {
 			"order": planOrder, "policy": planWithPolicy, "dead webhook": planWithDeadWebhook, "null": planWithNull, "until": planUntil,
 			"conversion": planWithConversion, "lost volume": planWithLostVolume, "inputs": planInputsFirst, "replicas": planReplicas,
 			"access": planWithAccess, "status": planWithStatus, "input below a webhook": planInputBelowWebhook,
+			"rename": planRename, "failed swap": planFailedSwap, "resize": planResize, "sidecar": planWithSidecar,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -47,6 +46,8 @@ func TestUndoPlan(t *testing.T) {
 	})
 	// Alone, because all new Pods get the default class.
 	t.Run("priority", func(t *testing.T) { planWithoutPriorityClass(operator{t, cluster, ctl, flags}) })
+	// Alone, because it looks at the deletions of the whole cluster.
+	t.Run("reach", func(t *testing.T) { planBeyondNamespace(operator{t, cluster, ctl, flags}) })
 	// Alone, because it compacts, and undeletes in the whole cluster.
 	t.Run("finalizer", func(t *testing.T) { planWithFinalizer(operator{t, cluster, ctl, flags}) })
 }
@@ -87,12 +88,7 @@ func planWithPolicy(o operator) {
   matchConstraints: {resourceRules: [{apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [configmaps], resourceNames: [frozen]}]}}}
 ---
 {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicyBinding, metadata: {name: freeze}, spec: {policyName: freeze, validationActions: [Deny]}}`)
-	eventually(o.T, "the policy", func() error {
-		if out, code := o.run("", env.options.Kubernetes.Kubectl, "label", "cm/frozen", "-n", "policy", "a=b", "--dry-run=server"); code == 0 {
-			return fmt.Errorf("it allows the write: %s", out)
-		}
-		return nil
-	})
+	o.awaitRefusal("label cm/frozen -n policy a=b")
 	o.keelsonctl("revert -n policy --apply --to "+then, 1, "configmaps/frozen failed", "nothing is written, because 1 step can't be done")
 	o.has("deploy,sa -n policy", "{..image},{.items[?(@.metadata.name=='gone')].kind}", "web:2,")
 	o.keelsonctl("revert cm/frozen deploy/web validatingadmissionpolicybinding/freeze -n policy --prune --apply --to "+then, 0,
@@ -112,12 +108,7 @@ func planWithDeadWebhook(o operator) {
 	o.create("deaf", `{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingWebhookConfiguration, metadata: {name: deaf}, webhooks: [{name: deaf.example.com,
   sideEffects: None, admissionReviewVersions: [v1], clientConfig: {service: {namespace: deaf, name: none}}, objectSelector: {matchLabels: {deaf: "yes"}},
   rules: [{apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [configmaps]}]}]}`)
-	eventually(o.T, "the webhook", func() error {
-		if out, code := o.run("", env.options.Kubernetes.Kubectl, "label", "cm/checked", "-n", "deaf", "a=b", "--dry-run=server"); code == 0 {
-			return fmt.Errorf("it is not called: %s", out)
-		}
-		return nil
-	})
+	o.awaitRefusal("label cm/checked -n deaf a=b")
 	o.keelsonctl("revert -n deaf --apply --wait 1s --to "+then, 1, "serviceaccounts/gone created", "deployments.apps/web left out not reverted",
 		"configmaps/checked failed", "Fix or revert the server of this webhook first", "With --partial, these steps run anyway")
 	o.has("deploy/web -n deaf", "{..image}", "web:2")
@@ -195,13 +186,12 @@ func convertGates(w http.ResponseWriter, r *http.Request) {
 func planWithConversion(o operator) {
 	server := httptest.NewTLSServer(http.HandlerFunc(convertGates))
 	defer server.Close()
-	ca := base64.StdEncoding.EncodeToString(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
 	const schema = "served: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}"
 	o.kubectl("create ns gates")
 	o.create("gates", fmt.Sprintf(`{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: gates.undo.example.com},
   spec: {group: undo.example.com, scope: Namespaced, names: {kind: Gate, plural: gates},
     conversion: {strategy: Webhook, webhook: {conversionReviewVersions: [v1], clientConfig: {url: %q, caBundle: %q}}},
-    versions: [{name: v1beta1, storage: true, %s}, {name: v1, storage: false, %[3]s}]}}`, server.URL, ca, schema))
+    versions: [{name: v1beta1, storage: true, %s}, {name: v1, storage: false, %[3]s}]}}`, server.URL, bundleOf(server), schema))
 	defer o.kubectl("delete crd/gates.undo.example.com")
 	awaitCRD(o.T, o.cluster, "gates.undo.example.com")
 	o.create("gates", "{apiVersion: undo.example.com/v1, kind: Gate, metadata: {name: a}, spec: {hostname: good}}")
@@ -268,8 +258,8 @@ func planWithFinalizer(o operator) {
 	}
 	o.kubectl("wait cm/shop -n gitops --for=delete --timeout=120s")
 	o.compact()
-	o.keelsonctl("undelete --apply --since "+then, 1, "pass the backup location with --fallback", "nothing is written, because the old content of secrets/token")
-	o.written(o.keelsonctl("undelete --apply --since "+then+" --fallback "+filepath.Join(dir, "keelson-rescue"), 0), "", 3)
+	o.keelsonctl("undelete -A --apply --since "+then, 1, "pass the backup location with --fallback", "nothing is written, because the old content of secrets/token")
+	o.written(o.keelsonctl("undelete -A --apply --since "+then+" --fallback "+filepath.Join(dir, "keelson-rescue"), 0), "", 3)
 	o.has("secret/token -n gitops", "{.data.a}", "Yg==")
 	o.has("pvc/orders -n gitops", "{.metadata.uid}{.metadata.deletionTimestamp}", pvc)
 	o.keelsonctl("revert pvc -n gitops --apply --to "+then, 0)

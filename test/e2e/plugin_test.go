@@ -278,7 +278,7 @@ func pluginImpersonates(l laptop) {
 	l.kubectl("delete cm/sudo -n shop")
 	l.kubectl("create configmap sudo -n shop --from-literal=mode=other")
 	check(l.T, try("undelete cm/sudo -n shop --apply"+asRoot, 1,
-		"--as=root --as-group=system:masters --context=", "--kubeconfig=YOUR_KUBECONFIG --token=YOUR_TOKEN"))
+		"--as=root --as-group=system:masters --kubeconfig=YOUR_KUBECONFIG --token=YOUR_TOKEN"))
 }
 
 func pluginReconnects(l laptop) {

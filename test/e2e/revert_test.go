@@ -90,12 +90,12 @@ func revertTo(o operator) {
 	o.kubectl(`patch cm sealed -n pier -p {"data":{"a":"c"},"immutable":true}`)
 	o.compact()
 
-	o.keelsonctl("revert -n pier --to "+then, 1, "+ - image: web:1", "secrets/key failed", "To delete it, pass --prune", "without --apply")
+	o.keelsonctl("revert -n pier --to "+then, 1, "+ - image: web:1", "secrets/key failed", "To delete it, pass --prune", "--apply would write nothing")
 	o.keelsonctl("revert secrets -n pier --fallback "+location+" --to "+then, 0, "*** (after)")
 	o.keelsonctl("revert deploy/web -n pier --dry-run --to "+then, 0, "deployments.apps/web reverted")
 	o.has("deploy/web -n pier", "{..containers[0].image}", "web:2")
 	o.keelsonctl("revert -n pier --apply --fallback "+location+" --to "+then, 1, "configmaps/sealed failed kube-apiserver rejects it", "immutable",
-		"deployments.apps/web left out not reverted, because the plan has stopped")
+		"nothing is written")
 	o.has("deploy/web -n pier", "{..containers[0].image}", "web:2")
 	o.has("cm -n pier", "{.items[*].metadata.name}", "kube-root-ca.crt new sealed")
 	o.keelsonctl("revert -n pier --apply --partial --fallback "+location+" --to "+then, 1, "configmaps/sealed failed kube-apiserver rejects it")

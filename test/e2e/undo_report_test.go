@@ -53,24 +53,23 @@ func undoInsideHelm(o operator) {
 	wantFirstRelease()
 
 	o.helm("uninstall inn -n inn")
-	o.applyPreview(o.keelsonctl("undelete cm/one -n inn -l name=inn --dry-run", 0))
+	o.applyPreview(o.keelsonctl("undelete cm/one -n inn --dry-run", 0, "is a part of the Helm release inn"))
 	wantFirstRelease()
 	o.helm("upgrade" + chart + "3")
 }
 
-// undoByHint has a label, because other tests delete objects at the same time.
+// undoByHint deletes objects as "kubectl delete -f" does if the namespace is last in the file.
 func undoByHint(o operator) {
 	o.kubectl("create ns hint")
 	for _, name := range []string{"one", "two", "unwanted"} {
 		o.kubectl("create cm -n hint --save-config " + name)
 	}
+	o.kubectl("delete cm/two cm/unwanted ns/hint -n hint --timeout=120s")
+	out := o.keelsonctl("undelete ns/hint --exclude cm/unwanted --apply", 0, "just before their namespace, and are not restored: configmaps/two.")
 	o.kubectl("create rolebinding revoked -n hint --clusterrole=admin --user=contractor")
-	o.kubectl("label cm/one cm/two cm/unwanted rolebinding/revoked -n hint test=hint")
-	o.kubectl("delete cm one unwanted two -n hint")
-	out := o.keelsonctl("undelete cm/one -n hint -l test=hint --exclude cm/unwanted --apply", 0, "Left out here: configmaps/two -n hint")
 	o.kubectl("delete rolebinding revoked -n hint")
 	o.applyPreview(out)
-	o.has("cm,rolebindings -n hint -l test=hint", "{..metadata.name}", "one two")
+	o.has("cm/one cm/two cm/unwanted rolebinding/revoked -n hint --ignore-not-found", "{..metadata.name}", "one two")
 }
 
 func undoWithDifferences(o operator) {
