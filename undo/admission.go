@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// Admits says whether the webhook or the policy of a step, as it is now, sees the writes of another step. A binding does
-// not list the resources of its policy, so it may see any write.
+// Admits says whether the webhook or the policy of a step, as it is now, sees the writes of another step. A binding
+// does not list the resources of its policy, so it may see any write.
 func (s *Step) Admits(other *Step) bool {
 	if s.Object.Group != AdmissionGroup || s.Action == Create || other.Object.Group == AdmissionGroup {
 		return false

@@ -15,10 +15,10 @@ import (
 	"keelson.io/keelson/undo/nature"
 )
 
-// The replicas of an autoscaler are not reverted, because the old number would not fit today's load. Only one fact shows
-// an autoscaler: a HorizontalPodAutoscaler targets the workload. An unknown manager of the scale may be a person's tool,
-// such as k9s, or a program. A missing manager proves nothing either. Kubernetes records none for a default, nor for any
-// write to the scale of an object that was applied without replicas.
+// The replicas of an autoscaler are not reverted, because the old number would not fit today's load. Only one fact
+// shows an autoscaler: a HorizontalPodAutoscaler targets the workload. An unknown manager of the scale may be a
+// person's tool, such as k9s, or a program. A missing manager proves nothing either. Kubernetes records none for a
+// default, nor for any write to the scale of an object that was applied without replicas.
 
 const autoscalers = "horizontalpodautoscalers.autoscaling"
 

@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// This file tells from RBAC whether a plan may start the controller of a custom resource in another namespace. To finish
-// a deletion, that controller must be allowed to remove its finalizer.
+// This file tells from RBAC whether a plan may start the controller of a custom resource in another namespace. To
+// finish a deletion, that controller must be allowed to remove its finalizer.
 
 // RightsAreas returns what a plan needs for that, once the pending deletions have been read.
 func (objects *Objects) RightsAreas() map[Area]bool {

@@ -186,6 +186,7 @@ func (p *planner) guardDeployers() {
 		}
 		if s := pruned[h.Last().uid]; s != nil {
 			s.Note("without the objects that it has deployed")
+			p.dropGitOpsWarnings(h)
 			continue
 		}
 		for _, uid := range p.existing.ancestors(h) {

@@ -103,3 +103,9 @@ func TestFieldsOfFluxAndArgoCD(t *testing.T) {
 		}
 	}
 }
+
+func TestAPrunedDeployerResetsNothing(t *testing.T) {
+	scenario := []string{"put cm/a", "point", "put ks/apps@flux", "put cm/a applied=kustomize-controller" + ofFlux}
+	wantDifferences(t, scenario, "revert", "a: gitops")
+	wantDifferences(t, scenario, "revert --prune")
+}

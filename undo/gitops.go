@@ -35,3 +35,13 @@ func (p *planner) changesGitOpsField(c *change, then *Version) bool {
 	}
 	return false
 }
+
+// dropGitOpsWarnings is for the objects of a deployer that the plan prunes, which won't reset them.
+func (p *planner) dropGitOpsWarnings(deployer *KeyHistory) {
+	names := p.namesOfDeployer(deployer, deployer.Last())
+	for _, s := range p.plan.Steps {
+		if slices.ContainsFunc(s.Last().Deployers(), func(id ID) bool { return slices.Contains(names, id) }) {
+			s.Differences &^= ManagedByGitOps
+		}
+	}
+}

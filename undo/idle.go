@@ -14,9 +14,9 @@ import (
 	"keelson.io/keelson/undo/nature"
 )
 
-// A HorizontalPodAutoscaler can scale an idle workload to zero. It scales up again only while its own status says that it
-// has done so, and otherwise takes the zero for a person's pause. An undo restores no such status. So the workload gets
-// one replica, and its autoscaler takes over from there.
+// A HorizontalPodAutoscaler can scale an idle workload to zero. It scales up again only while its own status says that
+// it has done so, and otherwise takes the zero for a person's pause. An undo restores no such status. So the workload
+// gets one replica, and its autoscaler takes over from there.
 
 const wakingNote = "with one replica, because its autoscaler had scaled it to zero, and would not scale it up again"
 

@@ -148,8 +148,8 @@ func (p *planner) unsearchedNeeds() (needed, claims []ID) {
 	return needed, slices.DeleteFunc(claims, isSearched)
 }
 
-// namespacesOfWorkloads returns Past.Workloads. The workloads that nothing has happened to matter only where the plan may
-// not put right what they need, or where it must know the deployment tools.
+// namespacesOfWorkloads returns Past.Workloads. The workloads that nothing has happened to matter only where the plan
+// may not put right what they need, or where it must know the deployment tools.
 func (p *planner) namespacesOfWorkloads() []string {
 	namespaces := map[string]bool{}
 	isWorkloadType := func(t Target) bool { return t.Name == "" && slices.Contains(Workloads, t.Resource) }

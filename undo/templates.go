@@ -157,12 +157,20 @@ func (l *needList) addVolume(v *corev1.VolumeSource) {
 				l.add(ConfigMaps, ref.Name, ref.Optional)
 			}
 		}
-	case v.AzureFile != nil:
-		l.add(Secrets, v.AzureFile.SecretName, nil)
 	case v.CSI != nil && v.CSI.NodePublishSecretRef != nil:
 		l.add(Secrets, v.CSI.NodePublishSecretRef.Name, nil)
 	case v.ISCSI != nil && v.ISCSI.SecretRef != nil:
 		l.add(Secrets, v.ISCSI.SecretRef.Name, nil)
+	default:
+		l.addDeprecatedVolume(v)
+	}
+}
+
+//nolint:staticcheck // clusters still run Pods with these volumes
+func (l *needList) addDeprecatedVolume(v *corev1.VolumeSource) {
+	switch {
+	case v.AzureFile != nil:
+		l.add(Secrets, v.AzureFile.SecretName, nil)
 	case v.FlexVolume != nil && v.FlexVolume.SecretRef != nil:
 		l.add(Secrets, v.FlexVolume.SecretRef.Name, nil)
 	}

@@ -11,9 +11,9 @@ import (
 	"keelson.io/keelson/undo/nature"
 )
 
-// No list has the names of all deployment tools. Terraform's field manager is called HashiCorp, for example. But whoever
-// has written the template of a workload that no controller owns has deployed that workload. So that manager counts as
-// a deployment tool in the workload's namespace, whatever its name.
+// No list has the names of all deployment tools. Terraform's field manager is called HashiCorp, for example. But
+// whoever has written the template of a workload that no controller owns has deployed that workload. So that manager
+// counts as a deployment tool in the workload's namespace, whatever its name.
 
 // tool is a field manager in a namespace.
 type tool struct{ namespace, manager string }

@@ -220,8 +220,8 @@ func (p *planner) changedKeys(h *KeyHistory, old *Version, after *unstructured.U
 	return keys
 }
 
-// coversEdit says whether the command's selection has the edits of an object since an old version. undelete selects only
-// deletions, and --by only the writes of one manager.
+// coversEdit says whether the command's selection has the edits of an object since an old version. undelete selects
+// only deletions, and --by only the writes of one manager.
 func (v *verdict) coversEdit(h *KeyHistory, old *Version) bool {
 	if h.Until != 0 && (h.at(h.Until) == old || v.hasOldContent(h, old, h.at(h.Until))) {
 		return false
@@ -260,7 +260,8 @@ func (v *verdict) adviseOnContent(h *KeyHistory, old *Version) string {
 	return fmt.Sprintf(`To preview restoring the old values, run "%s". %s`, v.Commands.Preview(one, revision, h.Last().Revision), keep)
 }
 
-// judgeClaim looks at a deleted PVC that no workload of the scope names. It counts if a PVC has its name after the plan.
+// judgeClaim looks at a deleted PVC that no workload of the scope names. It counts if a PVC has its name after the
+// plan.
 func (v *verdict) judgeClaim(d *deletion) {
 	had := d.lastChoice().known
 	step := v.steps[d.ID()]

@@ -121,10 +121,12 @@ func (c *creator) createOrGet(ctx context.Context, s *undo.Step, r kube.Resource
 	if !s.IsOpen() { // an earlier call has come so far
 		return c.getCreated(ctx, s, r)
 	}
-	_, builtin := manifest.Find(s.Resource())
-	o, err := Renew(ctx, c, old, !r.Status && !builtin)
+	o, err := Renew(ctx, c, old)
 	if err != nil {
 		return nil, err
+	}
+	if _, builtin := manifest.Find(s.Resource()); !r.Status && !builtin {
+		CopyStatus(o, old)
 	}
 	if err := c.needInnerOwners(ctx, s, o); err != nil {
 		return nil, err
@@ -152,7 +154,9 @@ func (c *creator) createOrGet(ctx context.Context, s *undo.Step, r kube.Resource
 		live, err = c.Create(ctx, r, o, undo.Undeleter)
 	}
 	if s.Is(undo.Pods) && apierrors.IsInvalid(err) && len(injectedIn(old)) > 0 {
-		return c.createWithoutInjected(ctx, s, r, old, o, err)
+		if live, errWithout := c.createWithoutInjected(ctx, s, r, old, o); !apierrors.IsInvalid(errWithout) {
+			return live, errWithout
+		}
 	}
 	if apierrors.IsAlreadyExists(err) {
 		if live, err = c.Get(ctx, r, s.Object.Namespace, s.Object.Name); err == nil && live == nil {
@@ -256,7 +260,7 @@ func (c *creator) complete(ctx context.Context, s *undo.Step, r kube.Resource, o
 			}
 		}
 		if all := withOwners(live.GetOwnerReferences(), refs); len(all) > len(live.GetOwnerReferences()) {
-			if live, err = c.setOwners(ctx, s, r, live, all, undo.Undeleter); err != nil {
+			if live, err = c.setOwners(ctx, s, r, live, all); err != nil {
 				return err
 			}
 		}

@@ -26,7 +26,7 @@ func isSuspendedForStatus(s *undo.Step, r kube.Resource) bool {
 
 func suspended(deployer *unstructured.Unstructured) *unstructured.Unstructured {
 	deployer = deployer.DeepCopy()
-	_ = unstructured.SetNestedField(deployer.Object, true, "spec", "suspend") // kube-apiserver refuses a spec that is no map
+	_ = unstructured.SetNestedField(deployer.Object, true, "spec", "suspend") // a spec is always a map
 	return deployer
 }
 

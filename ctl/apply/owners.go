@@ -34,7 +34,11 @@ func unblock(s *undo.Step, refs []metav1.OwnerReference, refusal error) (changed
 }
 
 // setOwners gives an object of the cluster other references.
-func (a *Applier) setOwners(ctx context.Context, s *undo.Step, r kube.Resource, live *unstructured.Unstructured, refs []metav1.OwnerReference, manager string) (*unstructured.Unstructured, error) {
+func (a *Applier) setOwners(ctx context.Context, s *undo.Step, r kube.Resource, live *unstructured.Unstructured, refs []metav1.OwnerReference) (*unstructured.Unstructured, error) {
+	manager := reverter
+	if s.Action == undo.Create {
+		manager = undo.Undeleter
+	}
 	patched, err := a.Patch(ctx, r, live, metadata("ownerReferences", refs), manager)
 	if unblock(s, refs, err) {
 		return a.Patch(ctx, r, live, metadata("ownerReferences", refs), manager)

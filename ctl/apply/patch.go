@@ -123,7 +123,7 @@ func (a *Applier) referToOwners(ctx context.Context, s *undo.Step) error {
 	if live == nil {
 		return err // the read-back misses the object
 	}
-	if live, err = a.setOwners(ctx, s, r, live, withOwners(live.GetOwnerReferences(), back), reverter); err != nil {
+	if live, err = a.setOwners(ctx, s, r, live, withOwners(live.GetOwnerReferences(), back)); err != nil {
 		return err
 	}
 	return a.giveBack(ctx, r, s, live)

@@ -9,7 +9,6 @@ import (
 	"reflect"
 	"slices"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 
@@ -82,12 +81,10 @@ func withoutInjected(pod, old *unstructured.Unstructured) *unstructured.Unstruct
 }
 
 // createWithoutInjected creates a Pod that was refused with its injected containers. Some webhooks add theirs without
-// looking whether they are there already. If the Pod is refused without them too, the first refusal counts.
-func (c *creator) createWithoutInjected(ctx context.Context, s *undo.Step, r kube.Resource, old, o *unstructured.Unstructured, refusal error) (*unstructured.Unstructured, error) {
+// looking whether they are there already.
+func (c *creator) createWithoutInjected(ctx context.Context, s *undo.Step, r kube.Resource, old, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	live, err := c.Create(ctx, r, withoutInjected(o, old), undo.Undeleter)
-	if apierrors.IsInvalid(err) {
-		return nil, refusal
-	} else if err != nil {
+	if err != nil {
 		return nil, err
 	}
 	s.Result = undo.Created
@@ -122,8 +119,8 @@ func copyResources(pod, from *unstructured.Unstructured) (changed bool) {
 	return changed
 }
 
-// resize gives a Pod the resources of a target, which only the subresource resize can do. It comes before the Pod's other
-// changes, because it is refused more often. resize returns the stored Pod, and makes the target fit that Pod.
+// resize gives a Pod the resources of a target, which only the subresource resize can do. It comes before the Pod's
+// other changes, because it is refused more often. resize returns the stored Pod, and makes the target fit that Pod.
 func (a *Applier) resize(ctx context.Context, r kube.Resource, now, target *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	request := now.DeepCopy()
 	if !copyResources(request, target) {

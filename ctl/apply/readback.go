@@ -35,8 +35,8 @@ func (a *Applier) differing(c undo.Comparison) fields.Set {
 
 // alteration has the fields that kube-apiserver has stored differently.
 type alteration struct {
-	// harmless are the annotations among them, and the fields that admission has added. Such a webhook or default treats
-	// each write alike, so no undo could do better.
+	// harmless are the annotations among them, and the fields that admission has added. Such a webhook or default
+	// treats each write alike, so no undo could do better.
 	all, harmless fields.Set
 }
 

@@ -27,14 +27,10 @@ type Finder interface {
 	Lives(owner types.UID) bool
 }
 
-// Renew returns a deleted object as it can be created, without references to owners. plainStatus says that its status
-// is no subresource, and so ordinary data.
-func Renew(ctx context.Context, now Finder, old *unstructured.Unstructured, plainStatus bool) (*unstructured.Unstructured, error) {
+// Renew returns a deleted object as it can be created, without its status and its references to owners.
+func Renew(ctx context.Context, now Finder, old *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	o := old.DeepCopy()
 	manifest.Renew(o)
-	if status, ok := old.Object["status"]; ok && plainStatus {
-		o.Object["status"] = status
-	}
 	// A PVC that has lost its volume takes it again only if the volume names its UID.
 	if uid := undo.Text(old, "spec", "claimRef", "uid"); uid != "" && old.GroupVersionKind() == undo.PVKind {
 		pvc, err := now.Find(ctx, undo.PVCKind, undo.Text(old, "spec", "claimRef", "namespace"), undo.Text(old, "spec", "claimRef", "name"))
@@ -46,6 +42,13 @@ func Renew(ctx context.Context, now Finder, old *unstructured.Unstructured, plai
 		}
 	}
 	return o, nil
+}
+
+// CopyStatus gives a renewed object its old status. That is for a status that is no subresource, and so ordinary data.
+func CopyStatus(renewed, old *unstructured.Unstructured) {
+	if status, has := old.Object["status"]; has {
+		renewed.Object["status"] = status
+	}
 }
 
 // ExistingOwners returns the references whose owners exist, with the UIDs that these have now. It notes the others.

@@ -39,12 +39,21 @@ func revertsWebhook(s *undo.Step) bool {
 	return s.Action == undo.Revert && s.Object.Group == undo.AdmissionGroup
 }
 
+// WriteOptions say how a plan is written.
+type WriteOptions struct {
+	// Title names the work in the status line.
+	Title string
+	// DryRuns are those of Check, or nil.
+	DryRuns []*DryRunStep
+	// Partial is the flag --partial.
+	Partial bool
+}
+
 // stages writes the steps of a plan.
 type stages struct {
 	*Applier
-	plan    *undo.Plan
-	dryRuns []*DryRunStep
-	partial bool
+	WriteOptions
+	plan *undo.Plan
 
 	creator  *creator
 	swapping sync.Mutex
@@ -53,18 +62,17 @@ type stages struct {
 	stopsAtFailure bool
 }
 
-// Write writes the open steps of a plan, and reads them back. dryRuns are those of Check, or nil. partial is the flag
-// --partial.
-func (a *Applier) Write(ctx context.Context, title string, plan *undo.Plan, dryRuns []*DryRunStep, partial bool) {
-	s := &stages{Applier: a, plan: plan, dryRuns: dryRuns, partial: partial}
-	s.run(ctx, title)
+// Write writes the open steps of a plan, and reads them back.
+func (a *Applier) Write(ctx context.Context, plan *undo.Plan, options WriteOptions) {
+	s := &stages{Applier: a, WriteOptions: options, plan: plan}
+	s.run(ctx)
 }
 
 // run writes stage after stage, and reads all back.
-func (s *stages) run(ctx context.Context, title string) {
+func (s *stages) run(ctx context.Context) {
 	s.creator = newCreator(s.Applier, s.plan)
 	s.open = s.plan.Open()
-	s.stopsAtFailure = s.plan.Changes() && !s.partial
+	s.stopsAtFailure = s.plan.Changes() && !s.Partial
 	isInput := setOf(s.plan.Inputs())
 	var early, first, webhooks, rest, prunes []*undo.Step
 	for _, step := range s.open {
@@ -81,13 +89,13 @@ func (s *stages) run(ctx context.Context, title string) {
 			rest = append(rest, step)
 		}
 	}
-	s.begin(title, len(s.open))
+	s.begin(s.Title, len(s.open))
 	s.writeAll(ctx, early)
 	s.noteChangedCRDs(early)
 	rest = append(rest, s.writeWhatIsReady(ctx, first)...)
 	s.writeAll(ctx, webhooks)
 	if !s.mustStop() {
-		s.checkAgain(ctx, s.plan, s.dryRuns)
+		s.checkAgain(ctx, s.plan, s.DryRuns)
 	}
 	for _, group := range byStage(rest) {
 		s.writeAll(ctx, group)
@@ -101,7 +109,7 @@ func (s *stages) run(ctx context.Context, title string) {
 // prune writes the last stage. A deployer that is still there would create its objects again.
 func (s *stages) prune(ctx context.Context, prunes []*undo.Step) {
 	// If kube-apiserver has stored something else for an object, that object may still need the new ones.
-	if !s.partial && slices.ContainsFunc(s.open, func(step *undo.Step) bool { return len(s.alteredIn(step).spoiled()) > 0 }) {
+	if !s.Partial && slices.ContainsFunc(s.open, func(step *undo.Step) bool { return len(s.alteredIn(step).spoiled()) > 0 }) {
 		Halt(prunes)
 		return
 	}
@@ -191,11 +199,11 @@ func isOpen(s *undo.Step) bool { return s.IsOpen() }
 
 // doubtfulReverts returns the reverts that kube-apiserver may reject or alter until other steps are done.
 func (s *stages) doubtfulReverts() map[*undo.Step]bool {
-	if s.dryRuns == nil && slices.ContainsFunc(s.open, revertsWebhook) { // nothing tells which objects the webhook sees
+	if s.DryRuns == nil && slices.ContainsFunc(s.open, revertsWebhook) { // nothing tells which objects the webhook sees
 		return setOf(s.plan.Inputs())
 	}
 	doubtful := map[*undo.Step]bool{}
-	for _, d := range s.dryRuns {
+	for _, d := range s.DryRuns {
 		doubtful[d.step] = d.needsRecheck && d.Action == undo.Revert
 	}
 	return doubtful

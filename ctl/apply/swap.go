@@ -14,8 +14,8 @@ import (
 	"keelson.io/keelson/undo"
 )
 
-// A step whose rival holds its port, its host name or its place in a quota is refused until that rival is pruned. So the
-// rival goes first, and is put back if the step fails all the same. See undo/rivals.go.
+// A step whose rival holds its port, its host name or its place in a quota is refused until that rival is pruned. So
+// the rival goes first, and is put back if the step fails all the same. See undo/rivals.go.
 
 // releaseDelay is how long a quota or a webhook may take to notice that a rival is gone.
 const releaseDelay = 15 * time.Second

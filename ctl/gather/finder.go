@@ -162,7 +162,8 @@ func (s *Finder) readWholeArea(ctx context.Context, one versions.Selection) (map
 	return objects, nil
 }
 
-// Find implements apply.Finder. A snapshot does not tell what exists now, and neither does an object that can't be read.
+// Find implements apply.Finder. A snapshot does not tell what exists now, and neither does an object that can't be
+// read.
 func (s *Finder) Find(ctx context.Context, kind schema.GroupVersionKind, namespace, name string) (*unstructured.Unstructured, error) {
 	if s.From.IsBackup() {
 		return nil, nil

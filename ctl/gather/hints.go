@@ -21,8 +21,8 @@ import (
 // A named object may be only a part of what a mistake has deleted. The graph leads from the object to its deployer, and
 // from a namespace to what it had contained. That is enough for a hint, and not for a write.
 
-// Hints returns a line for each such part that the plan lacks. planned are the steps that were open. The command goes on
-// without a hint for which the history can't be read.
+// Hints returns a line for each such part that the plan lacks. planned are the steps that were open. The command goes
+// on without a hint for which the history can't be read.
 func (p *Input) Hints(ctx context.Context, steps, planned []*undo.Step) (lines []string) {
 	if p.From.IsBackup() || (p.Scope.IsWide() && p.Scope.Namespace == "") {
 		return nil
@@ -102,8 +102,8 @@ func (p *Input) hintOnDeployer(ctx context.Context, s *undo.Step, deployer undo.
 }
 
 // hintOnContents points to the objects that a namespace has lost just before its own deletion, as with
-// "kubectl delete -f". An undelete skips objects that were created after --since, so the hint never goes back beyond the
-// creation of a planned object.
+// "kubectl delete -f". An undelete skips objects that were created after --since, so the hint never goes back beyond
+// the creation of a planned object.
 func (p *Input) hintOnContents(ctx context.Context, namespace *undo.Step, planned []*undo.Step, isKnown map[undo.ID]bool) string {
 	all, err := p.allIn(ctx, namespace.Object.Name)
 	if err != nil || namespace.First.Seconds <= 0 {

@@ -58,8 +58,8 @@ func resourceOf(s versions.Selection) string {
 	return cli.ResourceName(s.Resource.Group, s.Resource.Plural)
 }
 
-// searchNeeded lets a resource whose history is short pass. Most needed objects still exist, and the verdict reports the
-// others.
+// searchNeeded lets a resource whose history is short pass. Most needed objects still exist, and the verdict reports
+// the others.
 func (p *Input) searchNeeded(ctx context.Context, s neededSearch) error {
 	since := p.sinceForNeeds()
 	res, err := p.search(ctx, s.Selection, since)

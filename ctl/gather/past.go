@@ -82,8 +82,8 @@ func (p *Input) readPast(ctx context.Context, backups *fallback) error {
 	}
 }
 
-// readDeletions asks the history until the planner needs nothing more of it. It returns what only a backup can have, and
-// notes the gaps.
+// readDeletions asks the history until the planner needs nothing more of it. It returns what only a backup can have,
+// and notes the gaps.
 func (p *Input) readDeletions(ctx context.Context) ([]undo.MissingContent, error) {
 	p.gaps = nil
 	p.Remarks = nil

@@ -130,7 +130,7 @@ func (c *Client) UpdateStatus(ctx context.Context, r Resource, o *unstructured.U
 	return c.in(r, o.GetNamespace()).UpdateStatus(ctx, o, metav1.UpdateOptions{DryRun: c.dryRun, FieldManager: manager})
 }
 
-// Resize gives the containers of a Pod the resources that they have in o, if the Pod still has the resource version of o.
+// Resize gives a Pod the resources that it has in o, if the Pod still has the resource version of o.
 func (c *Client) Resize(ctx context.Context, r Resource, o *unstructured.Unstructured, manager string) (*unstructured.Unstructured, error) {
 	return c.in(r, o.GetNamespace()).Update(ctx, o, metav1.UpdateOptions{DryRun: c.dryRun, FieldManager: manager}, "resize")
 }

@@ -18,7 +18,7 @@ import (
 // GetMetadata returns the metadata of an object, or nil if it does not exist.
 func (c *Client) GetMetadata(ctx context.Context, r Resource, namespace, name string) (*unstructured.Unstructured, error) {
 	o := &unstructured.Unstructured{}
-	err := c.readMetadata(ctx, c.rest.Get().Name(name), r, namespace, "PartialObjectMetadata", o)
+	err := readMetadata(ctx, c.requestFor(r, namespace).Name(name), "PartialObjectMetadata", o)
 	if apierrors.IsNotFound(err) {
 		return nil, nil
 	} else if err != nil {
@@ -30,16 +30,19 @@ func (c *Client) GetMetadata(ctx context.Context, r Resource, namespace, name st
 // ListMetadata returns the metadata of the objects that have some labels.
 func (c *Client) ListMetadata(ctx context.Context, r Resource, namespace, selector string) ([]unstructured.Unstructured, error) {
 	list := &unstructured.UnstructuredList{}
-	err := c.readMetadata(ctx, c.rest.Get().Param("labelSelector", selector), r, namespace, "PartialObjectMetadataList", list)
+	err := readMetadata(ctx, c.requestFor(r, namespace).Param("labelSelector", selector), "PartialObjectMetadataList", list)
 	return list.Items, err
 }
 
-func (c *Client) readMetadata(ctx context.Context, request *rest.Request, r Resource, namespace, kind string, into json.Unmarshaler) error {
+func (c *Client) requestFor(r Resource, namespace string) *rest.Request {
 	root := path.Join("/apis", r.Group, r.Version)
 	if r.Group == "" {
 		root = path.Join("/api", r.Version)
 	}
-	request = request.AbsPath(root).NamespaceIfScoped(namespace, r.Namespaced).Resource(r.Resource)
+	return c.rest.Get().AbsPath(root).NamespaceIfScoped(namespace, r.Namespaced).Resource(r.Resource)
+}
+
+func readMetadata(ctx context.Context, request *rest.Request, kind string, into json.Unmarshaler) error {
 	result := request.SetHeader("Accept", "application/json;g=meta.k8s.io;v=v1;as="+kind).Do(ctx)
 	if err := result.Error(); err != nil {
 		return err

@@ -22,7 +22,7 @@ import (
 // NewDiffCommand returns the command diff.
 func NewDiffCommand(a *cli.Env) *cobra.Command {
 	o := &history.Reader{Warn: a.Warn}
-	var from, to string
+	var flags diffFlags
 	cmd := &cobra.Command{
 		Use:   "diff [TYPE[/NAME]...] --from TIME [--to TIME]",
 		Short: "Compare objects between two points in time",
@@ -35,11 +35,11 @@ The exit code is 0 if the objects are equal, 1 if they differ, and 2 after an er
 
   # Show what changed in a namespace between 14:05 and 14:10
   keelsonctl diff -n shop --from 14:05 --to 14:10`,
-		RunE: func(cmd *cobra.Command, args []string) error { return runDiff(cmd.Context(), a, o, args, from, to) },
+		RunE: func(cmd *cobra.Command, args []string) error { return runDiff(cmd.Context(), a, o, args, flags) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&from, "from", "", "Point in time to compare from: "+versions.MomentHelp+".")
-	f.StringVar(&to, "to", "", "Point in time to compare to, if not now: "+versions.MomentHelp+".")
+	f.StringVar(&flags.from, "from", "", "Point in time to compare from: "+versions.MomentHelp+".")
+	f.StringVar(&flags.to, "to", "", "Point in time to compare to, if not now: "+versions.MomentHelp+".")
 	o.AddFlags(a, cmd)
 	a.Needs(cmd).Compares = true
 	run := cmd.RunE
@@ -47,19 +47,22 @@ The exit code is 0 if the objects are equal, 1 if they differ, and 2 after an er
 	return cmd
 }
 
+// diffFlags are the two points in time, as the user has typed them.
+type diffFlags struct{ from, to string }
+
 // runDiff prints the objects that differ between two points in time.
-func runDiff(ctx context.Context, a *cli.Env, o *history.Reader, args []string, from, to string) error {
+func runDiff(ctx context.Context, a *cli.Env, o *history.Reader, args []string, flags diffFlags) error {
 	if a.Output != cli.FormatTable {
 		return fmt.Errorf("diff does not support --output %s, because it always prints a unified diff", a.Output)
 	}
-	if from == "" {
+	if flags.from == "" {
 		return errors.New("--from is missing. Pass the point in time to compare from, such as --from -1h")
 	}
-	first, err := versions.ParseMoment("from", from, versions.Moment{})
+	first, err := versions.ParseMoment("from", flags.from, versions.Moment{})
 	if err != nil {
 		return err
 	}
-	second, err := versions.ParseMoment("to", to, versions.Newest)
+	second, err := versions.ParseMoment("to", flags.to, versions.Newest)
 	if err != nil {
 		return err
 	}
@@ -74,14 +77,14 @@ func runDiff(ctx context.Context, a *cli.Env, o *history.Reader, args []string, 
 	defer func() { _ = c.spool.Close() }() // nothing in it is needed then
 	short, err := c.read(ctx, selections, first, 0)
 	if err != nil {
-		return fmt.Errorf("--from %s: %w", from, err)
+		return fmt.Errorf("--from %s: %w", flags.from, err)
 	}
 	// Objects whose older versions are missing would look new.
 	selections = slices.DeleteFunc(selections, func(s versions.Selection) bool {
 		return s.Resource != nil && short.Has(cli.ResourceName(s.Resource.Group, s.Resource.Plural))
 	})
 	if _, err := c.read(ctx, selections, second, 1); err != nil {
-		return fmt.Errorf("--to %s: %w", to, err)
+		return fmt.Errorf("--to %s: %w", flags.to, err)
 	}
 	return c.print(ctx)
 }

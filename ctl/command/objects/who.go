@@ -22,8 +22,7 @@ import (
 // NewWhoCommand returns the command who.
 func NewWhoCommand(a *cli.Env) *cobra.Command {
 	o := &history.Reader{Warn: a.Warn}
-	var since string
-	var limit int
+	var flags whoFlags
 	cmd := &cobra.Command{
 		Use:   "who [TYPE[/NAME]...]",
 		Short: "Count the writes of each field manager",
@@ -39,15 +38,21 @@ To see who is writing right now, use "keelsonctl top".` + history.SourcesHelp,
   keelsonctl who configmaps -n shop --since 1h`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !cmd.Flags().Changed("limit") && a.Output == cli.FormatTable && cli.Terminal(a.Out) != nil {
-				limit = screenRows
+				flags.limit = screenRows
 			}
-			return runWho(cmd.Context(), a, o, args, since, limit)
+			return runWho(cmd.Context(), a, o, args, flags)
 		},
 	}
-	cmd.Flags().StringVar(&since, "since", "", "Count the writes after this point in time: "+versions.MomentHelp+".")
-	cmd.Flags().IntVar(&limit, "limit", 0, "Number of rows to show; 0 for all.")
+	cmd.Flags().StringVar(&flags.since, "since", "", "Count the writes after this point in time: "+versions.MomentHelp+".")
+	cmd.Flags().IntVar(&flags.limit, "limit", 0, "Number of rows to show; 0 for all.")
 	o.AddFlags(a, cmd)
 	return cmd
+}
+
+// whoFlags are the flags that only who has.
+type whoFlags struct {
+	since string
+	limit int
 }
 
 // screenRows are as many rows as leave the first ones in sight.
@@ -62,11 +67,11 @@ type writeTotals struct {
 	Bytes    int64  `json:"bytes"`
 }
 
-func runWho(ctx context.Context, a *cli.Env, o *history.Reader, args []string, since string, limit int) error {
-	if limit < 0 {
-		return fmt.Errorf("--limit %d is negative. Pass a number of rows, or 0 to show all rows", limit)
+func runWho(ctx context.Context, a *cli.Env, o *history.Reader, args []string, flags whoFlags) error {
+	if flags.limit < 0 {
+		return fmt.Errorf("--limit %d is negative. Pass a number of rows, or 0 to show all rows", flags.limit)
 	}
-	after, err := versions.ParseMoment("since", since, versions.Moment{})
+	after, err := versions.ParseMoment("since", flags.since, versions.Moment{})
 	if err != nil {
 		return err
 	}
@@ -99,7 +104,7 @@ func runWho(ctx context.Context, a *cli.Env, o *history.Reader, args []string, s
 		return nil
 	}
 	total := len(all)
-	all = all[:min(total, cmp.Or(limit, total))]
+	all = all[:min(total, cmp.Or(flags.limit, total))]
 	t := cli.Table{Header: []string{"RESOURCE", "WRITES", "OBJECTS", "SIZE", "CHANGED BY"}}
 	for _, s := range all {
 		t.Rows = append(t.Rows, []string{

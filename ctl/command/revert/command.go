@@ -171,7 +171,7 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 	case stops:
 		apply.Halt(w.Open())
 	default:
-		w.cluster.Write(ctx, title, w.Plan, dryRuns, c.partial)
+		w.cluster.Write(ctx, w.Plan, apply.WriteOptions{Title: title, DryRuns: dryRuns, Partial: c.partial})
 		c.applied = true
 		c.tellWhatToSave(w)
 	}

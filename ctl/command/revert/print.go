@@ -116,9 +116,12 @@ func (p *printer) one(ctx context.Context, s *undo.Step) error {
 	if crd != nil && manifest.Served(crd) != "" {
 		old.SetAPIVersion(manifest.Served(crd)) // the stored version may not be served any more
 	}
-	o, err := apply.Renew(ctx, p, old, undo.HasPlainStatus(crd, old))
+	o, err := apply.Renew(ctx, p, old)
 	if err != nil {
 		return err
+	}
+	if undo.HasPlainStatus(crd, old) {
+		apply.CopyStatus(o, old)
 	}
 	// An owner that is printed, too, will get a UID that nobody knows yet.
 	refs := slices.DeleteFunc(old.GetOwnerReferences(), func(ref metav1.OwnerReference) bool {

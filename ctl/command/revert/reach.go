@@ -11,9 +11,9 @@ import (
 	"keelson.io/keelson/undo"
 )
 
-// kubectl and revert use one namespace unless they get -A. undelete --since looks at the whole cluster, because a mistake
-// often reaches further than its user knows. But without -n or -A, it writes nothing outside the context's namespace,
-// where other teams may have deleted objects on purpose.
+// kubectl and revert use one namespace unless they get -A. undelete --since looks at the whole cluster, because a
+// mistake often reaches further than its user knows. But without -n or -A, it writes nothing outside the context's
+// namespace, where other teams may have deleted objects on purpose.
 
 // findContextNamespace sets contextNamespace. A user of the history service simply gets that namespace.
 func (u *undelete) findContextNamespace(cmd *cobra.Command, args []string) {

@@ -113,8 +113,8 @@ func (s *seed) editLogin() {
 	s.as("kubectl-edit").patch(s.spoiled[0], parse("{data: {value: d3Jvbmc=}}"))
 }
 
-// installReport makes a workload whose Secrets a program renews, and one of which never exists. No ordinary undo may fail
-// because of them.
+// installReport makes a workload whose Secrets a program renews, and one of which never exists. No ordinary undo may
+// fail because of them.
 func (s *seed) installReport() {
 	s.deploy(s.deployment("report", "replicas: 0"))
 	s.redeploy(s.in(deployments, "report"), `{spec: {template: {spec: {volumes: [{name: a, secret: {secretName: %s}},

@@ -308,7 +308,8 @@ func (t *comparison) comparable(k key, o object) map[string]any {
 func (t *comparison) isObstructed(s *seed, v verb, k key) bool {
 	lacksCRD := v == undeleteNamespace && k.resource == s.widgets && t.pre[key{crds, "", s.widgets}] == nil
 	isLost := t.lacksBackups && k.resource == secrets
-	isReplaced := (v.undeletes() || v == revertNamed) && slices.Contains(s.replaced, k) // which don't change this object
+	// These commands don't change a replaced object.
+	isReplaced := (v.undeletes() || v == revertNamed) && slices.Contains(s.replaced, k)
 	isClosed := s.owner != nil && !s.isOpen(k) && k.resource == secrets && change(t.pre[k], t.before[k]) != ""
 	return k == s.obstacle || slices.Contains(s.spoiled, k) || lacksCRD || isLost || isReplaced || isClosed || t.hasLostDisk(k)
 }

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// This file has rule 6, the verdict: a workload in a command's scope has each disk, Secret and ConfigMap that it had and
-// requires, or the command names that object and fails.
+// This file has rule 6, the verdict: a workload in a command's scope has each disk, Secret and ConfigMap that it had
+// and requires, or the command names that object and fails.
 
 // podOf returns the Pod that a workload would make, or nil for any other object.
 func podOf(k key, o object) object {
