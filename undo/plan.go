@@ -263,8 +263,8 @@ type Step struct {
 	// isEarlier says that the object comes back without its last changes.
 	isEarlier bool
 	conflict  bool
-	// isOnlyUnprinted says that --apply would restore a Secret whose manifest needs --reveal.
-	isOnlyUnprinted bool
+	// IsOnlyUnprinted says that --apply would restore a Secret whose manifest needs --reveal.
+	IsOnlyUnprinted bool
 	// isForIdle says that the object is an autoscaler that had scaled its workload to zero.
 	isForIdle bool
 }

@@ -71,7 +71,7 @@ func (p *planner) whyNotCreated(c *creation) skip {
 	}
 	switch {
 	case c.Is(Secrets) && p.Manifests && !p.Reveal && !c.existsAgain():
-		c.step.isOnlyUnprinted = c.known != nil
+		c.step.IsOnlyUnprinted = c.known != nil
 		return skip{reason: "Secrets are only printed with --reveal"}
 	case p.isDeletedAgainLater(c.deletion) && p.Reverts && !p.Force:
 		return skip{reason: "conflict: it was deleted after --until. To restore it anyway, pass --force", conflict: true}

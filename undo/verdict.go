@@ -119,7 +119,7 @@ func (p *planner) revisionOf(s subject) int64 {
 func (v *verdict) judgeObject(s subject, h *KeyHistory, had *Version) {
 	step := v.steps[h.ID()]
 	now := v.existing.byID[h.ID()]
-	isRestored := now == nil && step != nil && step.Action == Create && (step.takesEffect() || step.isOnlyUnprinted)
+	isRestored := now == nil && step != nil && step.Action == Create && (step.takesEffect() || step.IsOnlyUnprinted)
 	isMissing := now == nil || now.IsPending() || (step.takesEffect() && step.Action == Prune)
 	switch {
 	case now == nil && step != nil && step.Result == Existed: // it has appeared meanwhile, and was compared then

@@ -120,5 +120,12 @@ func planBeyondNamespace(o operator) {
 	o.has("cm/ours -n default", "{.metadata.name}", "ours")
 	o.has("cm/theirs -n theirs --ignore-not-found", "{.metadata.name}", "")
 	o.keelsonctl("undelete -n default --apply --since "+then, 0)
-	o.keelsonctl("undelete -n default --apply --since "+o.now(), 1)
+
+	// What the plan leaves out does not reach anywhere.
+	then = o.now()
+	o.keelsonctl("undelete -n default --apply --since "+then, 1)
+	o.kubectl("create secret generic passing -n theirs")
+	o.kubectl("delete secret passing -n theirs")
+	o.kubectl("delete cm ours -n default")
+	o.keelsonctl("undelete --apply --since "+then, 0, "configmaps/ours created")
 }

@@ -35,7 +35,7 @@ func (u *undelete) checkReach(w *work) error {
 	own := undo.Scope{Namespace: u.contextNamespace}
 	var beyond []*undo.KeyHistory
 	for _, s := range w.Steps {
-		isToDo := s.IsOpen() || s.Trouble || needsReveal(s)
+		isToDo := s.IsOpen() || s.Trouble || s.IsOnlyUnprinted
 		isMissing := s.Last().Deleted || s.IsPending()
 		if isToDo && isMissing && !own.Has(s.Object.Namespace, undo.Target{Resource: s.Resource(), Name: s.Object.Name}) {
 			beyond = append(beyond, s.KeyHistory)
