@@ -109,3 +109,19 @@ func TestWhoeverWritesATemplateIsATool(t *testing.T) {
 		check(t, scenario(noTool...), plans{"revert": {"counted server/a...", "counted secret/db..."}})
 	}
 }
+
+// TestAnUnknownToolDeclaresFields has a namespace that somebody has recreated without its labels.
+func TestAnUnknownToolDeclaresFields(t *testing.T) {
+	for manager, want := range map[string]string{"HashiCorp": "metadata.labels.team", "labeler": ""} {
+		scenario := []string{
+			"put ns/shop by=" + manager + " {metadata: {labels: {team: blue}}}", "put deploy/api by=HashiCorp" + reading(),
+			"point", "del deploy/api ns/shop", "put ns/shop",
+		}
+		namespace := Make(objectsOf(scenario...), scopeOf("undelete", scenario)).Steps[0]
+		old := must(namespace.Wanted())
+		live := must(namespace.Now())
+		if got := namespace.Declared(must(Compare(old, live)).Differ, old, live).Names(); got != want {
+			t.Errorf("%s has declared %q, want %q", manager, got, want)
+		}
+	}
+}

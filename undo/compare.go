@@ -73,10 +73,12 @@ func canonical(o *unstructured.Unstructured) (*unstructured.Unstructured, error)
 	return &unstructured.Unstructured{Object: all}, err
 }
 
-// Declared returns those of some fields that a person had set in the old object, and that no controller keeps now.
-func Declared(some fields.Set, old, live *unstructured.Unstructured) fields.Set {
+// Declared returns those of some fields that a person or a deployment tool had set in a step's old object, and that no
+// controller keeps now.
+func (s *Step) Declared(some fields.Set, old, live *unstructured.Unstructured) fields.Set {
 	was := fields.Entries(old)
-	return NotKept(some, live).Where(func(path fields.Path) bool { return slices.ContainsFunc(fields.Owners(was, path), isByPerson) })
+	declares := func(e fields.Entry) bool { return isByPerson(e) || s.objects.isTool(s.KeyHistory, e) }
+	return NotKept(some, live).Where(func(path fields.Path) bool { return slices.ContainsFunc(fields.Owners(was, path), declares) })
 }
 
 // ByHand returns those of some fields that a person has set in an object with kubectl.

@@ -67,6 +67,8 @@ type Objects struct {
 	Point Point
 
 	edges map[*Version]*edges
+	// tools are the deployment tools that only the graph shows.
+	tools map[tool]bool
 
 	// The rest says what the history service keeps from the user.
 

@@ -63,8 +63,6 @@ type planner struct {
 	histories, known []*KeyHistory
 	byID             map[ID]*KeyHistory
 	byArea           map[Area][]*KeyHistory
-	// tools are the deployment tools that only the graph shows.
-	tools map[tool]bool
 	// asked are the deletions that the arguments cover, and selected those that the plan looks at.
 	asked    []*deletion
 	selected map[*KeyHistory]*deletion
@@ -90,7 +88,7 @@ func newPlanner(objects *Objects, scope Scope) *planner {
 	p := &planner{
 		Objects: objects, Scope: scope, plan: &Plan{Writers: map[string]time.Time{}},
 		histories: slices.SortedFunc(maps.Values(objects.Histories), byKey), selected: map[*KeyHistory]*deletion{}, creations: map[*KeyHistory]*Step{},
-		existing: &existing{}, unreadable: map[Area]bool{}, tools: map[tool]bool{}, needed: map[*KeyHistory]bool{}, steps: map[ID]*Step{},
+		existing: &existing{}, unreadable: map[Area]bool{}, needed: map[*KeyHistory]bool{}, steps: map[ID]*Step{},
 	}
 	p.plan.planner = p
 	p.index()
@@ -254,6 +252,8 @@ type Step struct {
 	// Rivals are the prunes that hold something that the object needs. Swaps says that they may be done first.
 	Rivals []*Step
 	Swaps  bool
+	// IsOnlyUnprinted says that --apply would restore a Secret whose manifest needs --reveal.
+	IsOnlyUnprinted bool
 
 	links   []link
 	objects *Objects
@@ -263,8 +263,6 @@ type Step struct {
 	// isEarlier says that the object comes back without its last changes.
 	isEarlier bool
 	conflict  bool
-	// IsOnlyUnprinted says that --apply would restore a Secret whose manifest needs --reveal.
-	IsOnlyUnprinted bool
 	// isForIdle says that the object is an autoscaler that had scaled its workload to zero.
 	isForIdle bool
 }

@@ -20,6 +20,7 @@ type tool struct{ namespace, manager string }
 
 // findTools notes the tools that package nature does not know by their names.
 func (p *planner) findTools() {
+	p.tools = map[tool]bool{}
 	for _, h := range p.known {
 		if !h.isWorkload() || h.Is(Pods) {
 			continue
@@ -37,8 +38,12 @@ func (p *planner) findTools() {
 }
 
 // isTool says whether an entry of an object's managed fields is that of a person's tool, or of a deployment tool.
-func (p *planner) isTool(h *KeyHistory, e fields.Entry) bool {
-	return nature.IsKnownTool(e.Manager) || (e.Subresource == "" && p.tools[tool{h.Object.Namespace, e.Manager}])
+func (objects *Objects) isTool(h *KeyHistory, e fields.Entry) bool {
+	namespace := h.Object.Namespace
+	if h.Is(Namespaces) {
+		namespace = h.Object.Name
+	}
+	return nature.IsKnownTool(e.Manager) || (e.Subresource == "" && objects.tools[tool{namespace, e.Manager}])
 }
 
 // natureAt is KeyHistory.natureOf, with the tools of the object's namespace.

@@ -120,7 +120,7 @@ func (a *Applier) checkCreated(s *undo.Step, wanted, live *unstructured.Unstruct
 	if err != nil {
 		return err
 	}
-	declared := undo.Declared(all, wanted, live)
+	declared := s.Declared(all, wanted, live)
 	altered := a.alteredIn(s)
 	byHand := undo.ByHand(all, live)
 	differ := all.Where(func(p fields.Path) bool {

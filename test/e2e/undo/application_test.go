@@ -34,13 +34,15 @@ var applicationIncidents = []incident{
 		name: "delete a deployer", do: (*seed).deleteDeployer, install: func(s *seed) { s.installDeployer("cache", "Retain") },
 		narrow: []verb{undeleteNamed, revertNamed}, named: naming(helmReleases, "cache"), keepsBundle: true,
 	},
-	{name: "add a deployer", do: func(s *seed) { s.installDeployer("trial", "Delete") }, narrow: []verb{pruneNamespace}, keepsBundle: true},
+	{name: addDeployer, do: func(s *seed) { s.installDeployer("trial", "Delete") }, narrow: []verb{pruneNamespace}, keepsBundle: true},
 	{
 		name: "scale with k9s", do: (*seed).scaleDown, install: func(s *seed) { s.deploy(s.deployment("queue", "replicas: 2")) },
 		narrow: []verb{revertNamed, revertNamespace}, named: naming(deployments, "queue"), keepsBundle: true,
 	},
 	{name: "edit an operator's Secret", do: (*seed).editLogin, install: (*seed).installClient, narrow: []verb{revertNamespace}, keepsBundle: true},
 }
+
+const addDeployer = "add a deployer"
 
 func naming(resource, name string) func(*seed) key {
 	return func(s *seed) key { return s.in(resource, name) }

@@ -58,5 +58,5 @@
 // The subtest "table" fails if kube-apiserver serves a resource that package nature does not know.
 //
 // The oracle does not cover aggregated APIs, encryption, several members, a real CSI driver, an interrupted
-// command, --restore-status, --until or -l.
+// command, --restore-status, --until, -l, or the prune of what a hidden deployer has deployed.
 package undo

@@ -54,6 +54,9 @@ type owner struct {
 // drawOwner replaces the administrator's commands.
 func (s *seed) drawOwner(random *rand.Rand) {
 	s.owner = &owner{hasCustomResources: random.IntN(2) == 0, hasOldSecrets: random.IntN(6) > 0}
+	if s.incident.name == addDeployer { // or the deployer would stay, and create what the owner prunes
+		s.owner.hasCustomResources = true
+	}
 	s.owner.wide = []verb{revertNamespace, pruneNamespace, undeleteInNamespace}[random.IntN(3)]
 	s.narrow = []verb{none, revertNamed, undeleteNamed}[random.IntN(3)]
 	switch {

@@ -137,7 +137,9 @@ func (t *comparison) checkConsent() {
 			continue
 		}
 		isBack := isAccess(k) && change(o, t.pre[k]) != ""
-		wentWithWorkloads := k.name == s.name+"-guest" && t.pre[s.in("serviceaccounts", "app")] == nil
+		account := s.in("serviceaccounts", "app") // an earlier command may have restored it
+		lostAccount := t.pre[account] == nil || t.pre[account].GetUID() != t.before[account].GetUID()
+		wentWithWorkloads := k.name == s.name+"-guest" && lostAccount
 		if isBack && !wentWithWorkloads && !strings.Contains(c.consent, k.resource+"/"+k.name) {
 			t.addViolation(k, "it is back without the person's consent")
 		}
@@ -326,7 +328,8 @@ func (t *comparison) checkReport(c *command) {
 			t.addViolation(r.key(), "it has failed, although nothing stands in the way: %s", r.Reason)
 		}
 	}
-	isExpectedFailure := c.code == 1 && caused
+	findsNothing := c.verb.undeletes() && len(c.rows) > 0 && !slices.ContainsFunc(c.rows, func(r row) bool { return r.Result != "left out" })
+	isExpectedFailure := c.code == 1 && (caused || findsNothing)
 	if c.code != 0 && !isExpectedFailure {
 		t.violations = append(t.violations, fmt.Sprintf("%s: the exit code is %d, although nothing stands in the way", c.line, c.code))
 	}
@@ -340,7 +343,7 @@ func (t *comparison) checkHint(c *command) {
 	s := c.seeds[0]
 	missing := slices.IndexFunc(s.bundle, func(k key) bool {
 		isMissing := s.roles[k] == declared && t.post[k] == nil && k.namespace == s.name
-		return isMissing && !t.isObstructed(s, c.verb, k)
+		return isMissing && !t.isObstructed(s, c.verb, k) && !c.excludes(k)
 	})
 	switch {
 	case missing < 0:
