@@ -75,7 +75,7 @@ func TestOfferedCommandsRun(t *testing.T) {
 			one("configmaps", "shop", "a"), one("configmaps", "attic", "b"), one("namespaces", "", "attic"),
 		},
 		"undelete -n shop --since":                             lots("shop", six...),
-		"undelete --since":                                     append(lots("shop", six...), one("configmaps", "attic", "b")),
+		"undelete -A --since":                                  append(lots("shop", six...), one("configmaps", "attic", "b")),
 		"undelete configmaps,deployments.apps -n shop --since": lots("shop", "configmaps", "deployments"),
 	} {
 		t.Run(want, func(t *testing.T) {
