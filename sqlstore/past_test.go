@@ -20,7 +20,7 @@ import (
 )
 
 // keepDay keeps all versions that the tests write.
-var keepDay = past.Retention{Age: 24 * time.Hour, Bytes: 1 << 30, Resources: map[string]time.Duration{"leases": 0}}
+var keepDay = past.Retention{Age: 24 * time.Hour, Bytes: 1 << 30, Resources: map[string]time.Duration{"leases.coordination.k8s.io": 0}}
 
 // TestVersions writes and deletes random objects between compactions and restarts. Any period must show exactly the
 // versions that were current in it, no matter which of them were compacted.
@@ -193,7 +193,7 @@ func TestVersionsNotKept(t *testing.T) {
 	if err != nil || found != 2 {
 		t.Errorf("%d versions (%v), want the current ones of 2 keys", found, err)
 	}
-	if oldest, err := f.store.past.Oldest(t.Context(), "leases"); err != nil || oldest != f.store.CompactRevision() {
+	if oldest, err := f.store.past.Oldest(t.Context(), "leases.coordination.k8s.io"); err != nil || oldest != f.store.CompactRevision() {
 		t.Errorf("the history of leases begins at %d (%v), want the compacted revision", oldest, err)
 	}
 }
