@@ -26,7 +26,7 @@ type Retention struct {
 	Bytes int64
 	// Age is for resources that Resources does not name.
 	Age time.Duration
-	// Resources has ages by resource, as in "deployments" or "deployments.apps".
+	// Resources has ages by resource and group, as in "pods" or "deployments.apps".
 	Resources map[string]time.Duration
 }
 
