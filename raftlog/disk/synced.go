@@ -99,8 +99,33 @@ func recordAfter(b []byte, off int64, r record) (next record, end int64, ok bool
 	return next, end, err == nil && end != 0 && crc32.Update(r.crc, castagnoli, next.data) == next.crc
 }
 
+// errEvicted says that records which a scan has just read are no longer in the segment.
+var errEvicted = errors.New("its last records have changed since they were checked. Check the disk, and start again")
+
+// scanDurably scans a log, cuts off a torn end, and makes sure that the disk has the records that the scan has found.
+// tail is the last segment.
+//
+// After a failed sync, the kernel still shows records that are not on the disk, and may evict them at any time. If it
+// does so after the scan, the next entries would follow a hole. A second scan then finds the true end, because the
+// kernel and the disk agree once the records have been written again.
+func (w *WAL) scanDurably(tail *os.File, scanLog func() (*scanned, error)) (s *scanned, err error) {
+	for range 2 {
+		s, err = scanLog()
+		if err == nil && s.tear != nil {
+			err = w.cutTail(tail, s.tear)
+		}
+		if err == nil {
+			err = w.writeAgain(tail, s.end.off)
+		}
+		if !errors.Is(err, errEvicted) {
+			break
+		}
+	}
+	return s, err
+}
+
 // writeAgain rewrites and syncs the records that may be newer than the last sync of the last segment, which ends at
-// end. After a failed sync the kernel still shows data that is not on the disk, and no later sync writes that data.
+// end. If a sync has failed, no later sync would write them.
 func (w *WAL) writeAgain(f *os.File, end int64) error {
 	if w.opts.UnsafeNoFsync {
 		return nil
@@ -113,35 +138,49 @@ func (w *WAL) writeAgain(f *os.File, end int64) error {
 	if err := unmap(); err != nil {
 		return err
 	}
-	records := make([]byte, end-from)
-	_, err = io.ReadFull(io.NewSectionReader(f, from, end-from), records)
+	records := make([]byte, end-from.off)
+	_, err = io.ReadFull(io.NewSectionReader(f, from.off, end-from.off), records)
 	if err == nil {
-		_, err = f.WriteAt(records, from)
+		_, err = f.WriteAt(records, from.off)
 	}
-	if err := errors.Join(err, f.Sync()); err != nil {
+	if err = errors.Join(err, f.Sync()); err == nil {
+		err = checkRecords(f, from, end)
+	}
+	if err != nil {
 		return fmt.Errorf("write the end of the write-ahead log again: %w", err)
 	}
 	return nil
 }
 
-// newerThanSync returns the offset in the segment b after which records may be newer than its last sync.
-func newerThanSync(b []byte) (from int64) {
+// checkRecords returns errEvicted unless whole records lead from a point to end.
+func checkRecords(f *os.File, at readPoint, end int64) error {
+	_, err := at.read(f, end, func(record) bool { return true })
+	if _, isCorrupt := errors.AsType[*CorruptError](err); isCorrupt || err == nil && at.off < end {
+		return errEvicted
+	}
+	return err
+}
+
+// newerThanSync returns the point in the segment b after which records may be newer than its last sync.
+func newerThanSync(b []byte) (from readPoint) {
 	var u unsynced
-	for off, before := int64(0), int64(0); ; {
-		r, next, err := frameAt(b, off)
+	var at, before readPoint
+	for {
+		r, end, err := frameAt(b, at.off)
+		next := readPoint{off: end, crc: r.crc}
 		switch {
-		case err != nil || next == 0:
+		case err != nil || end == 0:
 			return from
 		case r.kind == recordCRC || r.kind == recordMetadata:
 			from = next // synced before the segment got its name
 		case !u.add(r.kind, 0):
-			from = off
+			from = at
 			if u.previous == recordState { // which may only commit
 				from = before
 			}
 			u = unsynced{}
 			u.add(r.kind, 0)
 		}
-		before, off = off, next
+		before, at = at, next
 	}
 }

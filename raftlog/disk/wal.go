@@ -118,13 +118,7 @@ func (w *WAL) prepare(applied uint64) (*scanned, error) {
 	if err != nil {
 		return nil, w.openError(err)
 	}
-	s, err := scan(all, applied)
-	if err == nil && s.tear != nil {
-		err = w.cutTail(tail.File, s.tear)
-	}
-	if err == nil {
-		err = w.writeAgain(tail.File, s.end.off)
-	}
+	s, err := w.scanDurably(tail.File, func() (*scanned, error) { return scan(all, applied) })
 	if err == nil {
 		err = removeUnused(w.opts.WALDir)
 	}
