@@ -51,7 +51,9 @@ func TestHistoryService(t *testing.T) {
 	}
 	browseHistory(u)
 
-	servePast(t, n) // both installations work side by side
+	// Both installations work side by side. They share roles, which the removal of serve.yaml deletes.
+	servePast(t, n)
+	n.Run(t, "kubectl apply -f rbac.yaml")
 	u.become("/etc/rig.kubeconfig")
 	u.fails("Permission denied", "cat "+encryptionFile)
 	u.run("kubectl delete namespace shop")
