@@ -100,14 +100,14 @@ func recordAfter(b []byte, off int64, r record) (next record, end int64, ok bool
 }
 
 // errEvicted says that records which a scan has just read are no longer in the segment.
-var errEvicted = errors.New("its last records have changed since they were checked. Check the disk, and start again")
+var errEvicted = errors.New("the last records keep changing. Check the disk, and then restart the member")
 
 // scanDurably scans a log, cuts off a torn end, and makes sure that the disk has the records that the scan has found.
 // tail is the last segment.
 //
-// After a failed sync, the kernel still shows records that are not on the disk, and may evict them at any time. If it
-// does so after the scan, the next entries would follow a hole. A second scan then finds the true end, because the
-// kernel and the disk agree once the records have been written again.
+// After a failed sync, the kernel still shows records that are not on the disk, and may evict them at any time. If the
+// kernel does so after the scan, the next entries would follow a hole. A second scan then finds the true end, because
+// the kernel and the disk agree once the records have been written again.
 func (w *WAL) scanDurably(tail *os.File, scanLog func() (*scanned, error)) (s *scanned, err error) {
 	for range 2 {
 		s, err = scanLog()
