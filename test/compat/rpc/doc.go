@@ -26,6 +26,7 @@
 //	! w$                            which is an error
 //	repeat 100: Put key:"a"         a call that is made so often
 //	soon: MemberPromote ID:$new     a call that is repeated until it succeeds
+//	! until no leader: Range        a call that is repeated until its error has some words
 //	second                          starts the member that was added with $peer2,
 //	at two: Range key:"a"           which is asked
 //	die                             kills the first member,

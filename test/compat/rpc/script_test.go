@@ -76,7 +76,8 @@ type step struct {
 	line   int
 	text   string // the original text
 	fails  bool
-	soon   bool // the call is repeated until it succeeds
+	soon   bool   // the call is repeated until it succeeds
+	until  string // the call is repeated until its error has these words
 	user   string
 	second bool // the request goes to the second member
 	led    bool // the request requires a leader
@@ -128,6 +129,9 @@ func parseStep(line string) (step, error) {
 	}
 	if rest, ok := strings.CutPrefix(line, "soon: "); ok {
 		s.soon, line = true, rest
+	}
+	if rest, ok := strings.CutPrefix(line, "until "); ok {
+		s.until, line, _ = strings.Cut(rest, ": ")
 	}
 	if rest, ok := strings.CutPrefix(line, "as "); ok {
 		if s.user, line, ok = strings.Cut(rest, ": "); !ok {

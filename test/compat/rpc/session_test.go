@@ -115,7 +115,7 @@ func (s *session) carryOut(ctx context.Context, st step, lines *[]string) error 
 	case call:
 		for {
 			err := s.call(ctx, st, lines)
-			if err == nil || !st.soon {
+			if err == nil || (!st.soon && strings.Contains(err.Error(), st.until)) {
 				return err
 			}
 			select {
