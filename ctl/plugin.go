@@ -76,8 +76,8 @@ func reject(cmd *cobra.Command) {
 func present(root *cobra.Command) {
 	root.Annotations = map[string]string{cobra.CommandDisplayNameAnnotation: cli.PluginCommand}
 	root.Short = "Undo a mistake, and look at the past of a cluster that runs on keelson"
-	root.Example = `  # Undo the deletion of a namespace
-  kubectl keelson undelete ns/shop --apply
+	root.Example = `  # List what has happened in a namespace, and undo it
+  kubectl keelson undo -n shop
 
   # Find a mistake in your browser
   kubectl keelson ui

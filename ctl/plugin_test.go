@@ -97,7 +97,7 @@ func TestPluginHelp(t *testing.T) {
 			t.Errorf("the help of %q is that of keelsonctl:\n%s", name, help)
 		}
 	})
-	const want = ",changes,check,diff,get,history,revert,serve,snapshot,snapshot save,sql,top,ui,undelete,version,who"
+	const want = ",changes,check,diff,get,history,revert,serve,snapshot,snapshot save,sql,top,ui,undelete,undo,version,who"
 	if got := strings.Join(commands, ","); got != want {
 		t.Errorf("the plugin offers %s", got)
 	}

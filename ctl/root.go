@@ -43,8 +43,8 @@ func newTree(a *cli.Env) *cobra.Command {
 		Example: `  # Check the health of the cluster and of its backups
   keelsonctl doctor
 
-  # Undo the deletion of a namespace
-  keelsonctl undelete ns/shop --apply
+  # List what has happened in a namespace, and undo it
+  keelsonctl undo -n shop
 
   # Take a backup
   keelsonctl snapshot save /backups
@@ -74,7 +74,7 @@ docs/standby.md for failover, and docs/objects.md for undo.`,
 	root.SetFlagErrorFunc(flagError)
 	root.PersistentFlags().VarP(&a.Output, "output", "o", "Output format: table, json or yaml.")
 	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(cli.Formats, cobra.ShellCompDirectiveNoFileComp))
-	addGroup(root, "Undo", revert.NewUndeleteCommand(a), revert.NewRevertCommand(a), ui.NewCommand(a))
+	addGroup(root, "Undo", revert.NewUndoCommand(a), revert.NewUndeleteCommand(a), revert.NewRevertCommand(a), ui.NewCommand(a))
 	addGroup(root, "Inspect",
 		objects.NewGetCommand(a), objects.NewHistoryCommand(a), objects.NewDiffCommand(a), objects.NewChangesCommand(a),
 		objects.NewWhoCommand(a), objects.NewCheckCommand(a), serve.NewCommand(a), sql.NewCommand(a),

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
@@ -47,7 +46,7 @@ func (p *planner) askAboutAccess() {
 			continue
 		}
 		s.Note("it gives access back: " + gain)
-		if !p.wants(s.KeyHistory) && !p.lists(s.KeyHistory) {
+		if !p.wants(s.KeyHistory) && !p.lists(s.KeyHistory) && !p.hasChosenOnlyAccess() {
 			s.Question = AboutAccess
 		}
 	}
@@ -72,9 +71,6 @@ func (p *planner) lastAccepted(s *Step, wanted *unstructured.Unstructured) *unst
 	return o
 }
 
-// together is how far apart two deletions may be, and still count as one action.
-const together = 5 * time.Second
-
 // wentWithWorkloads says whether a RoleBinding or a Role gives access only to workloads that were deleted together with
 // it, and that come back.
 func (p *planner) wentWithWorkloads(d *deletion, o *unstructured.Unstructured) bool {
@@ -92,7 +88,7 @@ func (p *planner) wentWithWorkloads(d *deletion, o *unstructured.Unstructured) b
 			continue
 		}
 		end := p.selected[p.byID[id]]
-		if end == nil || !areWithin(d.start(), end.start(), together) || !p.wentWithWorkloads(end, binding) {
+		if end == nil || !areWithin(d.start(), end.start(), Gap) || !p.wentWithWorkloads(end, binding) {
 			return false
 		}
 		isBound = true
@@ -104,12 +100,12 @@ func (p *planner) wentWithWorkloads(d *deletion, o *unstructured.Unstructured) b
 // that account and comes back.
 func (p *planner) wentWithAccount(binding *deletion, account ID) bool {
 	end := p.selected[p.byID[account]]
-	if end == nil || !areWithin(binding.start(), end.start(), together) {
+	if end == nil || !areWithin(binding.start(), end.start(), Gap) {
 		return false
 	}
 	return slices.ContainsFunc(p.plan.Steps, func(s *Step) bool {
 		isRestored := s.Action == Create && s.IsOpen() && s.isWorkload()
-		return isRestored && areWithin(s.First, end.start(), together) && p.edgesAt(s.KeyHistory, s.Base).has(account)
+		return isRestored && areWithin(s.First, end.start(), Gap) && p.edgesAt(s.KeyHistory, s.Base).has(account)
 	})
 }
 

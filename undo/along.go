@@ -46,6 +46,9 @@ func (p *planner) coversLiving(h *KeyHistory) bool {
 		return false
 	}
 	isCovered := p.covers(h) && (p.Reverts || p.IsWide())
+	if p.Chosen != nil {
+		isCovered = p.Chosen.namespaces[h.Object.Namespace] && slices.Contains([]string{"", h.Object.Namespace}, p.Namespace)
+	}
 	return (isCovered || p.isInNamedNamespace(h)) && p.passes(h)
 }
 
@@ -182,7 +185,7 @@ func (p *planner) selectNeeds(edgesOf func(subject) []*edges) {
 				d := p.endOf(h, had)
 				switch {
 				case d == nil:
-				case p.comesAlong(s, d):
+				case p.comesAlong(s, n, d):
 					p.selectAsNeeded(d)
 				case d.existsAgain() && had.Withheld && !n.isOptional && !p.isExcluded(d):
 					p.uncompared = append(p.uncompared, MissingContent{h, had.Revision, h.after(had.Revision).Revision})
@@ -193,8 +196,8 @@ func (p *planner) selectNeeds(edgesOf func(subject) []*edges) {
 }
 
 // comesAlong says whether a deleted object that a subject had comes back with that subject.
-func (p *planner) comesAlong(s subject, d *deletion) bool {
-	if p.isExcluded(d) || (s.isBystander && !p.isInPeriod(d)) {
+func (p *planner) comesAlong(s subject, n need, d *deletion) bool {
+	if p.isExcluded(d) || (p.standsBy(s, n) && !p.isInPeriod(d)) {
 		return false
 	}
 	if p.PresentIsUnknown { // the object may well exist, and only a missing PVC would go unnoticed

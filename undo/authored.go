@@ -121,7 +121,7 @@ func (p *planner) compare(h *KeyHistory, old, now *unstructured.Unstructured) di
 	all := d.shape.Changed(d.was, authored(now, now))
 	// The user has asked for the keys of a program's object by its type, too.
 	isListed := p.lists(h) && nature.Of(h.Object.Group, h.Object.Resource, now) == nature.Unproven
-	if h.Is(Secrets, ConfigMaps) && !p.wants(h) && !isListed {
+	if h.Is(Secrets, ConfigMaps) && !p.wants(h) && !isListed && !p.hasChosen(h) {
 		d.renewed = all.Where(func(path fields.Path) bool { return p.isRenewed(h, was, is, path) })
 	}
 	replicas := p.replicasOf(h)

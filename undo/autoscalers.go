@@ -140,7 +140,7 @@ func (p *planner) scalingOf(h *KeyHistory, old, now *unstructured.Unstructured) 
 	switch hpa := p.autoscalerOf(now); {
 	case hpa != nil:
 		kept.by = "the HorizontalPodAutoscaler " + hpa.GetName()
-	case unknown >= 0 && (kept.old > countAt(now, path) || p.names(h)):
+	case unknown >= 0 && (kept.old > countAt(now, path) || p.names(h) || p.hasChosen(h)):
 		return nil
 	case unknown >= 0:
 		kept.by = owners[unknown].Manager

@@ -26,6 +26,8 @@ type change struct {
 	later string
 	// writes are those since the point in time, if the plan is for one field manager.
 	writes []write
+	// isByField says that the later changes were compared field by field.
+	isByField bool
 }
 
 // planChanges adds the steps of the objects that exist.
@@ -66,7 +68,7 @@ func (p *planner) planChange(h *KeyHistory) *Step {
 	if isIdle && s.Reason == "" {
 		return nil
 	}
-	if h.Until != 0 && p.Manager == "" && !isIdle {
+	if h.Until != 0 && p.Manager == "" && !isIdle && !c.isByField {
 		c.later = p.changeBetween(h, h.at(h.Until), h.Last())
 	}
 	if why := p.whyNotChanged(c); why != (skip{}) {
@@ -82,6 +84,7 @@ func (p *planner) planChange(h *KeyHistory) *Step {
 		s.Fail(err.Error())
 	case isIdle:
 		s.Result = LeftOut
+		s.isIdle = true
 	case h.IsPending():
 		p.failAsPending(s, h)
 	case s.Action == Revert:
@@ -111,6 +114,8 @@ func (p *planner) findTarget(s *Step) (c *change, err error) {
 		err = p.undoWrites(c)
 	case then == nil:
 		s.Action = Prune
+	case p.Chosen != nil:
+		err = p.undoChosenWrites(c, then)
 	default:
 		err = p.putBack(c, then)
 	}
@@ -137,7 +142,12 @@ func (p *planner) putBack(c *change, then *Version) error {
 	if err != nil {
 		return err
 	}
-	differ := p.compare(c.KeyHistory, old, c.now)
+	p.restore(c, then, old, p.compare(c.KeyHistory, old, c.now))
+	return nil
+}
+
+// restore sets the target to the object with the declared fields of a difference as they are in old.
+func (p *planner) restore(c *change, then *Version, old *unstructured.Unstructured, differ difference) {
 	p.noteKeptFields(c, differ)
 	if len(differ.declared) > 0 {
 		c.Base = then
@@ -146,7 +156,6 @@ func (p *planner) putBack(c *change, then *Version) error {
 		c.Note(origin(then))
 		p.wakeReverted(c, old, differ)
 	}
-	return nil
 }
 
 // noteKeptFields names the changed fields that are not reverted, although somebody may expect that.

@@ -6,6 +6,7 @@ package undo
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -72,11 +73,17 @@ func (c *Commands) Get(objects, namespace string, revision int64) string {
 	return line(words, c.SourceFlags, c.reachFlags())
 }
 
+// List returns the command that lists the incidents of a namespace, or of all.
+func (c *Commands) List(namespace string) string {
+	return line([]string{c.command("undo"), namespaceFlag(namespace)}, c.SourceFlags, c.reachFlags())
+}
+
 // Preview returns an undo that is wider than the typed one. It has an end, because somebody may since have deleted or
 // changed objects on purpose, and it only shows its plan. A caller that passes a scope for other objects leaves out the
 // user's consent to access and the choice about a status, because those were given for the typed objects.
 // With a since of 0, each object comes back from its last deletion.
 func (c *Commands) Preview(s Scope, since, until int64) string {
+	s.Chosen = nil
 	if since == 0 && !s.IsWide() && !s.Reverts {
 		return c.undo(s, "--dry-run", revisionFlag("until", until))
 	}
@@ -109,13 +116,20 @@ func TargetsFlag(name string, targets []Target) []string {
 	return []string{"--" + name, cmdline.Quote(strings.Join(values, ","))}
 }
 
-// undo returns undelete or revert for a scope.
-func (c *Commands) undo(s Scope, mode string, period ...string) string {
-	name := "undelete"
-	if s.Reverts {
-		name = "revert"
+// Command returns the name of the command for a scope.
+func (s *Scope) Command() string {
+	switch {
+	case s.Chosen != nil:
+		return "undo"
+	case s.Reverts:
+		return "revert"
 	}
-	return line([]string{c.command(name)}, s.words(period), strings.Fields(mode), c.UndoFlags, c.ClusterFlags, c.SourceFlags, c.ConnectionFlags)
+	return "undelete"
+}
+
+// undo returns the command for a scope.
+func (c *Commands) undo(s Scope, mode string, period ...string) string {
+	return line([]string{c.command(s.Command())}, s.words(period), strings.Fields(mode), c.UndoFlags, c.ClusterFlags, c.SourceFlags, c.ConnectionFlags)
 }
 
 // words returns the arguments of a scope, without its exclusions.
@@ -134,6 +148,9 @@ func (s *Scope) words(period []string) (words []string) {
 		}
 	}
 	addIf(len(types) > 0, cmdline.Quote(strings.Join(types, ",")))
+	if s.Chosen != nil {
+		period = strings.Fields(strings.Trim(fmt.Sprint(s.Chosen.IDs), "[]"))
+	}
 	words = append(words, period...)
 	words = append(words, namespaceFlag(s.Namespace))
 	if s.Labels != nil {
@@ -146,9 +163,21 @@ func (s *Scope) words(period []string) (words []string) {
 	words = append(words, TargetsFlag("without-status", s.WithoutStatus)...)
 	addIf(s.Manager != "", "--by", cmdline.Quote(s.Manager))
 	addIf(s.Unknown, "--include-unknown")
-	addIf(s.Prunes, "--prune")
+	addIf(s.Prunes && s.Chosen == nil, "--prune")
+	addIf(s.Chosen != nil, s.consents()...)
 	addIf(s.Force, "--force")
 	return words
+}
+
+// consents returns the flags that answer the questions of an incident.
+func (s *Scope) consents() (flags []string) {
+	given := map[string]bool{"--pause": s.Pauses, "--without-pause": s.WithoutPause, "--swap-disks": s.SwapsDisks, "--assume-stopped": s.AssumesStopped}
+	for _, flag := range slices.Sorted(maps.Keys(given)) {
+		if given[flag] {
+			flags = append(flags, flag)
+		}
+	}
+	return flags
 }
 
 func (s *Scope) pointFlag(revision int64) string {

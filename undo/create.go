@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -20,9 +21,12 @@ import (
 // Undeleter is the field manager of an object from its creation until it has its old managers again.
 const Undeleter = "keelsonctl-undelete"
 
+// IsUndeleter says whether a field manager is Undeleter, with or without the name of an undo.
+func IsUndeleter(manager string) bool { return strings.HasPrefix(manager, Undeleter) }
+
 // IsUnfinished says whether an earlier command has created an object, and was interrupted.
 func IsUnfinished(live *unstructured.Unstructured) bool {
-	return slices.ContainsFunc(fields.Entries(live), func(e fields.Entry) bool { return e.Manager == Undeleter })
+	return slices.ContainsFunc(fields.Entries(live), func(e fields.Entry) bool { return IsUndeleter(e.Manager) })
 }
 
 // creation is the work on the step of a deleted object.
@@ -109,7 +113,7 @@ func (p *planner) decideCreation(d *deletion) {
 	s := p.creations[d.KeyHistory]
 	s.First = d.start()
 	s.End = d.end
-	s.Asked = p.isAskedFor(d)
+	s.Asked = p.isAskedFor(d) && p.wants(d.KeyHistory)
 	s.Stage = p.stageOf(d.KeyHistory)
 	c := &creation{deletion: d, step: s}
 	p.chooseVersion(c)

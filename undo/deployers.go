@@ -30,7 +30,7 @@ const (
 )
 
 // IsDeployer says whether an object is one of Flux's or Argo CD's deployers.
-func (h *KeyHistory) IsDeployer() bool { return h.Is(HelmReleases, Kustomizations, Applications) }
+func (h *KeyHistory) IsDeployer() bool { return isDeployer(h.ID()) }
 
 // marks are the deployers that an object names. An ID without a name stands for none.
 type marks struct{ release, helmRelease, kustomization, application ID }
@@ -91,10 +91,7 @@ func RecordPrefix(release string) string { return "sh.helm.release.v1." + releas
 // namesOfDeployer returns the marks that stand for a version of a deployer. A HelmRelease does not mark its records, so
 // it also stands for its release.
 func (objects *Objects) namesOfDeployer(h *KeyHistory, v *Version) []ID {
-	names := []ID{h.ID()}
-	if h.Is(Applications) {
-		names = append(names, ID{Applications, "", h.Object.Name})
-	}
+	names := namesOf(h.ID())
 	if h.Is(HelmReleases) && v != nil && v.readable {
 		if o, err := objects.Load(h, v); err == nil { // its step reports the error
 			names = append(names, releaseOf(o))
@@ -165,7 +162,7 @@ func Disarming(h *KeyHistory, live *unstructured.Unstructured) map[string]any {
 		}
 		return map[string]any{"metadata": map[string]any{"finalizers": kept}}
 	}
-	if isSuspended, _, _ := unstructured.NestedBool(live.Object, "spec", "suspend"); isSuspended {
+	if isSuspended(live) {
 		return nil
 	}
 	return map[string]any{"spec": map[string]any{"suspend": true}}

@@ -9,9 +9,6 @@ import (
 	"keelson.io/keelson/undo/fields"
 )
 
-// gitOpsManagers are the field managers of Flux and Argo CD, which apply Git's version of an object again and again.
-var gitOpsManagers = []string{"kustomize-controller", "helm-controller", "argocd-controller", "argocd-application-controller"}
-
 // changesGitOpsField says whether a revert changes a field that Flux or Argo CD manages. A field that is missing now
 // has no manager, so its manager at the point in time counts.
 func (p *planner) changesGitOpsField(c *change, then *Version) bool {
@@ -29,7 +26,7 @@ func (p *planner) changesGitOpsField(c *change, then *Version) bool {
 		if len(owners) == 0 {
 			owners = fields.Owners(managersThen, path)
 		}
-		if slices.ContainsFunc(owners, func(e fields.Entry) bool { return slices.Contains(gitOpsManagers, e.Manager) }) {
+		if slices.ContainsFunc(owners, func(e fields.Entry) bool { return deployerOfManager(e.Manager) != "" }) {
 			return true
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"keelson.io/keelson/undo/fields"
 )
 
-// This file undoes the writes of one field manager, and keeps those of all others.
+// This file undoes the writes of one field manager or of some incidents, and keeps all others.
 
 // unknownManager stands for the writer of a change for which Kubernetes has recorded none.
 const unknownManager = "(unknown)"
@@ -39,6 +39,8 @@ type replay struct {
 	unknown []string
 	// scaled has the replicas if a write without a manager has set them. That write stays, too.
 	scaled fields.Set
+	// isCreationUndone says that the manager has created the object.
+	isCreationUndone bool
 }
 
 // undoWrites sets the target to the object without the writes of the manager.
@@ -49,11 +51,20 @@ func (p *planner) undoWrites(c *change) error {
 		c.Unmet = slices.ContainsFunc(fields.Entries(c.now), func(e fields.Entry) bool { return e.Manager == p.Manager })
 		return nil
 	}
-	r.undo = fields.Undo{Shape: &fields.Shape{}, Force: p.Force, Load: r.load}
+	if err := r.run(); err != nil || r.isCreationUndone {
+		return err
+	}
+	return r.finish()
+}
+
+// run goes through the versions, and notes which fields are undone.
+func (r *replay) run() error {
+	c := r.change
+	r.undo = fields.Undo{Shape: &fields.Shape{}, Force: r.Force, Load: r.load}
 	var before map[string]any
 	var managers []fields.Entry
 	for k, v := range r.versions {
-		o, err := p.comparable(c, v)
+		o, err := r.comparable(c, v)
 		if err != nil {
 			return err
 		}
@@ -70,13 +81,14 @@ func (p *planner) undoWrites(c *change) error {
 		c.writes = append(c.writes, write{Version: v, manager: w.manager})
 		if k == 0 && r.isUndone(w) {
 			r.undoCreation()
+			r.isCreationUndone = true
 			return nil
 		}
 		if err := r.add(w, after); err != nil {
 			return err
 		}
 	}
-	return r.finish()
+	return nil
 }
 
 func (r *replay) load(version int) (map[string]any, error) {
@@ -91,7 +103,12 @@ func (r *replay) isBeforeUntil(w write) bool {
 	return r.change.Until == 0 || w.Revision <= r.change.Until
 }
 
-func (r *replay) isUndone(w write) bool { return w.manager == r.Manager && r.isBeforeUntil(w) }
+func (r *replay) isUndone(w write) bool {
+	if r.Chosen != nil {
+		return r.undoes(w.Version)
+	}
+	return w.manager == r.Manager && r.isBeforeUntil(w)
+}
 
 // undoCreation deals with an object that the manager has created.
 func (r *replay) undoCreation() {
@@ -118,6 +135,13 @@ func (r *replay) add(w write, after map[string]any) error {
 	if r.isUndone(w) {
 		undo(w.changed)
 		return nil
+	}
+	if r.Chosen != nil {
+		// Whoever has made another object after a chosen deletion has changed all that differs.
+		if r.undoes(r.change.after(r.versions[w.index-1].Revision)) {
+			undo(w.changed)
+		}
+		return r.undo.Keep(cmp.Or(w.manager, unknownManager), after, w.changed)
 	}
 	// A write without a manager that sets a field has come through the scale, as an autoscaler's does.
 	var removed fields.Set

@@ -177,7 +177,8 @@ func (p *planner) isInDoubt(h *KeyHistory) bool {
 		isFiltered := p.IsWide() && p.Labels != nil && len(p.byHistory[h]) > 0
 		return isFiltered || p.isChanged(h)
 	}
-	return d.existsAgain() || (n != nature.Declared && !d.isCascaded())
+	maySwap := p.Chosen != nil && h.Is(PVCs) && d.isReplaced()
+	return d.existsAgain() || maySwap || (n != nature.Declared && !d.isCascaded())
 }
 
 func (p *planner) areaOfDependents() (area *Area) {
@@ -317,6 +318,7 @@ func PresentNeeds(objects *Objects, scope Scope) Present {
 	if hasStatus && hasPVC {
 		needs.Areas[Area{Resource: PVs}] = true
 	}
+	p.askForChosen(&needs)
 	for _, h := range changed {
 		p.askForAutoscalers(needs.Areas, h)
 		if h.Is(clusterRoles) {
@@ -380,6 +382,46 @@ func (p *planner) askForGraph(needs *Present, changed []*KeyHistory) {
 	if p.Prunes && !p.IsConfined && slices.ContainsFunc(changed, mayContain) {
 		for _, resource := range []string{HelmReleases, Kustomizations, Applications} {
 			needs.Areas[Area{Resource: resource}] = true
+		}
+	}
+}
+
+// askForChosen adds what only the plan for incidents needs: the later records of releases, the bindings that may need
+// a new role, the users of a new disk, and the deployers that may have to be paused.
+func (p *planner) askForChosen(needs *Present) {
+	for _, h := range p.histories {
+		if p.Chosen == nil || !p.covers(h) {
+			continue
+		}
+		p.askForDeployers(needs, p.Chosen.objects[h.ID()].by)
+		switch d := p.selected[h]; {
+		case h.Is(PVCs) && d != nil && d.isReplaced():
+			needs.Areas[Area{Namespace: h.Object.Namespace, Resource: Pods}] = true
+			for _, workload := range p.known {
+				if workload.isWorkload() && p.edgesAt(workload, workload.lastReadable()).has(h.ID()) {
+					p.askForDeployers(needs, workload.Last().Deployers())
+				}
+			}
+		case releaseOfRecord(h.ID()).Name != "":
+			needs.Areas[Area{Namespace: h.Object.Namespace, Resource: h.Resource()}] = true
+		case h.Is(roles) && h.at(h.Then) == nil:
+			needs.Areas[Area{Namespace: h.Object.Namespace, Resource: roleBindings}] = true
+		case h.Is(clusterRoles) && h.at(h.Then) == nil:
+			needs.Areas[Area{Resource: roleBindings}] = true
+			needs.Areas[Area{Resource: clusterRoleBindings}] = true
+		}
+	}
+}
+
+// askForDeployers adds some deployers, and those that may be above them.
+func (p *planner) askForDeployers(needs *Present, ids []ID) {
+	for _, id := range ids {
+		if !isDeployer(id) || (p.IsConfined && id.Namespace != p.Namespace) {
+			continue
+		}
+		needs.Areas[Area{Resource: id.Resource}] = true
+		if id.Resource == HelmReleases {
+			needs.Areas[Area{Resource: Kustomizations}] = true
 		}
 	}
 }

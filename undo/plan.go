@@ -18,7 +18,9 @@ import (
 
 // Make returns the plan that undoes what has happened to the objects of a scope.
 func Make(objects *Objects, scope Scope) *Plan {
+	scope.swap, objects = planDiskSwap(objects, scope)
 	p := newPlanner(objects, scope)
+	p.plan.DiskSwap = scope.swap
 	p.existing = newExisting(objects)
 	maps.Copy(p.unreadable, objects.Unreadable)
 	p.replicaPaths.Clear() // the selection has not known the CRDs
@@ -29,6 +31,8 @@ func Make(objects *Objects, scope Scope) *Plan {
 	for _, s := range p.plan.Steps {
 		p.steps[s.ID()] = s
 	}
+	p.keepLaterReleases()
+	p.keepWithDeployers()
 	p.guardClosedSecrets()
 	p.linkSteps()
 	p.guardHelmRecords()
@@ -46,6 +50,9 @@ func Make(objects *Objects, scope Scope) *Plan {
 	p.findDifferencesOfCreations()
 	p.askAboutAccess()
 	p.askAboutStatus()
+	p.askAboutHelm()
+	p.noteDiskSwap()
+	p.findPauses()
 	p.plan.Unread = p.unread()
 	p.plan.Unmatched = p.unmatched()
 	p.plan.Notes = slices.Concat(p.notesOnHeldPVCs(), p.notesOnEarlierDeletions(), p.notesOnPossibleDependents(), p.notesOnDeletions())
@@ -91,6 +98,7 @@ func newPlanner(objects *Objects, scope Scope) *planner {
 		existing: &existing{}, unreadable: map[Area]bool{}, needed: map[*KeyHistory]bool{}, steps: map[ID]*Step{},
 	}
 	p.plan.planner = p
+	p.setPeriods()
 	p.index()
 	p.findTools()
 	p.deletions = findDeletions(p.histories)
@@ -132,6 +140,12 @@ type Plan struct {
 	ClosedTypes []Target
 	// BeforeHelm is the command for an earlier point in time, if this one lies inside an operation of Helm.
 	BeforeHelm string
+	// Pauses are the deployers that have made the writes of the incidents, from the topmost one. NeedsPause says that
+	// they would work against this plan, and that the user has not accepted that.
+	Pauses     []*Pause
+	NeedsPause bool
+	// DiskSwap is set if new PVCs have taken the names of deleted ones, whose disks are retained.
+	DiskSwap *DiskSwap
 	// Unmatched are the arguments that cover no deleted object.
 	Unmatched []Target
 	// Notes are about no single step.
@@ -164,21 +178,23 @@ func (p *Plan) IsBlocked() bool {
 
 // HasQuestions says whether the user has yet to decide on a step. Not even --partial may write then.
 func (p *Plan) HasQuestions() bool {
-	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Question != "" })
+	return p.AsksToPause() || p.AsksToSwap() || slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Question != "" })
 }
 
 // Question is what the user must decide about a step.
 type Question string
 
-// The questions: see access.go and status.go.
+// The questions: see access.go, status.go, chosen.go and diskswap.go.
 const (
 	AboutAccess Question = "access"
 	AboutStatus Question = "status"
+	AboutHelm   Question = "helm"
+	AboutDisks  Question = "disks"
 )
 
 // Changes says whether a step is to change or delete an object that exists.
 func (p *Plan) Changes() bool {
-	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.IsOpen() && s.Action != Create })
+	return p.DiskSwap != nil || slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.IsOpen() && s.Action != Create })
 }
 
 // Pending returns the steps of the objects whose deletions stop the plan.
@@ -252,6 +268,10 @@ type Step struct {
 	// Rivals are the prunes that hold something that the object needs. Swaps says that they may be done first.
 	Rivals []*Step
 	Swaps  bool
+	// ReplacesClaim says that the PVC is created once the DiskSwap has deleted the new one.
+	ReplacesClaim bool
+	// IsKept says that an incident has created the object, and that the user may have it deleted all the same.
+	IsKept bool
 	// IsOnlyUnprinted says that --apply would restore a Secret whose manifest needs --reveal.
 	IsOnlyUnprinted bool
 
@@ -263,6 +283,8 @@ type Step struct {
 	// isEarlier says that the object comes back without its last changes.
 	isEarlier bool
 	conflict  bool
+	// isIdle says that the object needs no write, and that the step only has a note.
+	isIdle bool
 	// isForIdle says that the object is an autoscaler that had scaled its workload to zero.
 	isForIdle bool
 }
@@ -342,4 +364,8 @@ func (v *Outcome) holdBack(reason string) {
 func (s *Step) leaveOut(why skip) {
 	s.Outcome = Outcome{Result: LeftOut, Reason: why.reason, Group: why.group, Unmet: why.conflict || why.undecided}
 	s.conflict = why.conflict
+	s.IsKept = why.isKept
 }
+
+// HasConflict says whether somebody has changed the object again, and the plan keeps that change.
+func (s *Step) HasConflict() bool { return s.conflict }

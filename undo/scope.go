@@ -42,6 +42,8 @@ func anyHas(targets []Target, object Target) bool {
 type Scope struct {
 	// Targets are the arguments. Without any, the scope is wide: it has all objects of the Namespace.
 	Targets []Target
+	// Chosen takes the place of the arguments and the point in time, for the undo of incidents.
+	Chosen *Chosen
 	// Namespace is empty for all. It does not narrow a target that has no namespace.
 	Namespace string
 	// Include has what is wanted although it would be left out. Exclude counts more. Both hold in all namespaces.
@@ -62,6 +64,8 @@ type Scope struct {
 	// Force overwrites the later changes that are a conflict.
 	Force bool
 
+	// Pauses, WithoutPause, SwapsDisks and AssumesStopped are the user's answers to the questions of an incident.
+	Pauses, WithoutPause, SwapsDisks, AssumesStopped bool
 	// Manifests says that the objects are printed, and not created. Secrets then need Reveal.
 	Manifests, Reveal bool
 
@@ -70,16 +74,20 @@ type Scope struct {
 
 	// Commands builds the advice.
 	Commands Commands
+
+	// swap is that of the plan. The consent to a swap names its Secrets.
+	swap *DiskSwap
 }
 
-// IsWide says whether the user has named neither objects nor types.
-func (s *Scope) IsWide() bool { return len(s.Targets) == 0 }
+// IsWide says whether the user has named neither objects, nor types, nor incidents.
+func (s *Scope) IsWide() bool { return len(s.Targets) == 0 && s.Chosen == nil }
 
 // Has says whether the arguments cover an object. namespace is empty if it has none.
 func (s *Scope) Has(namespace string, object Target) bool {
 	isInside := s.Namespace == "" || s.Namespace == namespace
-	if s.IsWide() {
-		return isInside || object == Target{Namespaces, s.Namespace}
+	if len(s.Targets) == 0 {
+		isChosen := s.Chosen == nil || s.Chosen.objects[ID{object.Resource, namespace, object.Name}] != nil
+		return isChosen && (isInside || object == Target{Namespaces, s.Namespace})
 	}
 	isAnywhere := isInside || namespace == ""
 	return isAnywhere && anyHas(s.Targets, object)
@@ -92,7 +100,7 @@ func (s *Scope) covers(h *KeyHistory) bool { return s.Has(h.Object.Namespace, h.
 // names says whether the user has named an object itself.
 func (s *Scope) names(h *KeyHistory) bool {
 	isArgument := s.covers(h) && slices.Contains(s.Targets, h.target())
-	return isArgument || slices.Contains(s.Include, h.target())
+	return isArgument || slices.Contains(s.Include, h.target()) || s.swap.includes(h)
 }
 
 // wants says whether the user has named an object, or has included its type.
@@ -269,6 +277,10 @@ func (p *planner) deletionOf(h *KeyHistory) *deletion {
 // isInPeriod says whether a deletion lies between the point in time and --until. One that has been pending since before
 // the point in time is no part of the incident.
 func (p *planner) isInPeriod(d *deletion) bool {
+	if p.Chosen != nil {
+		isLater := p.covers(d.KeyHistory) && d.beganAfterUntil() && p.existedThen(d) && p.wasChangedInPeriod(d.KeyHistory)
+		return p.isChosen(d) || isLater
+	}
 	if d.end == nil && d.start().Revision <= d.Then {
 		return false
 	}

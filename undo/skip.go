@@ -4,6 +4,7 @@
 package undo
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -37,6 +38,8 @@ type skip struct {
 	conflict bool
 	// undecided says that the user must choose whether the object is written.
 	undecided bool
+	// isKept is as in Step.
+	isKept bool
 }
 
 // Spares says whether a wide command leaves an object of some nature alone, because nobody has declared it. A program's
@@ -73,8 +76,9 @@ func (p *planner) whyNotCreated(c *creation) skip {
 	case c.Is(Secrets) && p.Manifests && !p.Reveal && !c.existsAgain():
 		c.step.IsOnlyUnprinted = c.known != nil
 		return skip{reason: "Secrets are only printed with --reveal"}
-	case p.isDeletedAgainLater(c.deletion) && p.Reverts && !p.Force:
-		return skip{reason: "conflict: it was deleted after --until. To restore it anyway, pass --force", conflict: true}
+	case p.isDeletedAgainLater(c.deletion) && p.Reverts && !p.overwrites(c.KeyHistory):
+		return skip{reason: fmt.Sprintf("conflict: it was deleted after %s. To restore it anyway, pass %s",
+			p.nameOfEnd(), p.adviseToOverwrite(c.KeyHistory)), conflict: true}
 	case p.isDeletedAgainLater(c.deletion) && !p.Reverts:
 		return skip{reason: "conflict: it was deleted again after --until. To restore it anyway, omit --until", conflict: true}
 	}
@@ -85,7 +89,8 @@ func (p *planner) whyNotCreated(c *creation) skip {
 // at the point in time: a second run would undo the first one's prune.
 func (p *planner) isAskedFor(d *deletion) bool {
 	wouldUndoPrune := p.Reverts && p.isYounger(d)
-	return p.wants(d.KeyHistory) && p.selected[d.KeyHistory] == d && !wouldUndoPrune
+	isChosen := p.hasChosen(d.KeyHistory) && (d.natureOf(nil) != nature.Record || (d.Is(PVs) && p.wasRetained(d)))
+	return (p.wants(d.KeyHistory) || isChosen) && p.selected[d.KeyHistory] == d && !wouldUndoPrune
 }
 
 // whyOnlyOnRequest has the reasons that a name or --include overrules.
@@ -217,7 +222,7 @@ func (p *planner) isDeletedAgainLater(d *deletion) bool {
 
 // whyNotChanged says why an object that differs from the point in time stays as it is.
 func (p *planner) whyNotChanged(c *change) skip {
-	isWanted := p.wants(c.KeyHistory)
+	isWanted := p.wants(c.KeyHistory) || (c.Action == Revert && p.hasChosen(c.KeyHistory))
 	if !isWanted && !p.lists(c.KeyHistory) && p.Spares(c.Action, c.Resource(), c.nature) {
 		return spared(c.nature)
 	}
@@ -237,13 +242,13 @@ func (p *planner) whyNotChanged(c *change) skip {
 		return skip{reason: "a program renews this certificate", group: ToControllers}
 	}
 	if c.Action == Prune {
-		if why := p.whyNotPruned(c); why != (skip{}) {
+		if why := cmp.Or(p.whyNotPruned(c), p.whyKept(c)); why != (skip{}) {
 			return why
 		}
 	}
-	if c.later != "" && !p.Force {
-		return skip{reason: fmt.Sprintf("conflict: %s changed again after --until. To overwrite that change, pass --force",
-			c.later), conflict: true}
+	if c.later != "" && !p.overwrites(c.KeyHistory) {
+		return skip{reason: fmt.Sprintf("conflict: %s changed again after %s. To overwrite that change, pass %s",
+			c.later, p.nameOfEnd(), p.adviseToOverwrite(c.KeyHistory)), conflict: true}
 	}
 	return skip{}
 }
@@ -287,15 +292,19 @@ func (p *planner) hasDataOf(c *change, d *deletion) bool {
 func (p *planner) whyNotPruned(c *change) skip {
 	isSnapshot := strings.HasSuffix(c.Object.Group, "snapshot.storage.k8s.io") && !strings.HasSuffix(c.Object.Resource, "classes")
 	hasData := c.Is(PVCs, PVs) || isSnapshot
+	created := "it was created after the point in time"
+	flags := "--prune and --include "
+	if p.Chosen != nil {
+		created = "the incident has created it"
+		flags = "--include "
+	}
 	switch {
 	case !p.Prunes:
 		return skip{reason: "it was created after the point in time. To delete it, pass --prune"}
 	case hasData && !p.names(c.KeyHistory):
-		return skip{reason: "it was created after the point in time, but deleting it would delete its data. " +
-			"To delete it anyway, pass --prune and --include " + c.Name()}
+		return skip{reason: created + ", but deleting it would delete its data. To delete it anyway, pass " + flags + c.Name()}
 	case c.Is(Namespaces, CRDs, "nodes") && !p.wants(c.KeyHistory):
-		return skip{reason: "it was created after the point in time, but deleting it would delete other objects too. " +
-			"To delete it anyway, pass --prune and --include " + c.Name()}
+		return skip{reason: created + ", but deleting it would delete other objects too. To delete it anyway, pass " + flags + c.Name()}
 	}
 	return skip{}
 }

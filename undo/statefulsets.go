@@ -26,12 +26,15 @@ func (p *planner) podsOf(owner *KeyHistory) (pods []*unstructured.Unstructured) 
 	return pods
 }
 
+// Holds says whether a Pod uses a PVC.
+func Holds(pod *unstructured.Unstructured, pvc ID) bool {
+	return edgesOf(ID{Pods, pod.GetNamespace(), pod.GetName()}.absent(), pod).has(pvc)
+}
+
 // deletedPVCs returns the deleted PVCs that some Pods still hold.
 func (p *planner) deletedPVCs(pods ...*unstructured.Unstructured) (held []*KeyHistory) {
 	for _, h := range p.existing.all {
-		holds := func(pod *unstructured.Unstructured) bool {
-			return edgesOf(ID{Pods, pod.GetNamespace(), pod.GetName()}.absent(), pod).has(h.ID())
-		}
+		holds := func(pod *unstructured.Unstructured) bool { return Holds(pod, h.ID()) }
 		if h.IsPending() && h.Is(PVCs) && slices.ContainsFunc(pods, holds) {
 			held = append(held, h)
 		}

@@ -54,6 +54,7 @@ func (p *Plan) Judge() (notes []string) {
 		}
 	}
 	v.judgeClosed()
+	v.judgeChosen()
 	if len(v.changed) > 0 {
 		notes = append(notes, "These objects, which the workloads read, have changed since and stay as they are: "+Few(v.changed))
 	}
@@ -72,9 +73,10 @@ func (v *verdict) judgeNeed(s subject, n need) {
 	end := v.endOf(h, had)
 	switch {
 	case end != nil && v.isExcluded(end):
-	case end != nil && s.isBystander && !v.isInPeriod(end):
+	case end != nil && v.standsBy(s, n) && !v.isInPeriod(end):
 	case v.PresentIsUnknown && !v.steps[n.ID].takesEffect():
 	case v.SecretsAreClosed && n.Resource == Secrets: // see judgeClosed
+	case had == nil && v.standsBy(s, n):
 	case had == nil:
 		v.judgeWithoutPast(s, n.ID)
 	default:
@@ -86,7 +88,7 @@ func (v *verdict) judgeNeed(s subject, n need) {
 // judgeWithoutPast looks at a needed object of which the plan has no old version. If the history is complete, that
 // object was neither deleted nor replaced.
 func (v *verdict) judgeWithoutPast(s subject, id ID) {
-	if s.isBystander || !v.hasRead(id.Resource, id.Namespace) {
+	if !v.hasRead(id.Resource, id.Namespace) {
 		return
 	}
 	v.judged[id] = true
@@ -186,12 +188,12 @@ func (v *verdict) wasReplaced(h *KeyHistory, had *Version, now *KeyHistory) bool
 }
 
 // hasOldContent says whether two versions, of which the first may be nil, are known to have the same data.
-func (v *verdict) hasOldContent(h *KeyHistory, old, other *Version) bool {
+func (p *planner) hasOldContent(h *KeyHistory, old, other *Version) bool {
 	if old == nil || other == nil || !old.readable || !other.readable || old.Partial != other.Partial {
 		return false
 	}
-	o, err := v.Load(h, other)
-	return err == nil && len(v.changedKeys(h, old, o)) == 0
+	o, err := p.Load(h, other)
+	return err == nil && len(p.changedKeys(h, old, o)) == 0
 }
 
 // dataFields are those of a Secret or a ConfigMap that its Pods see.

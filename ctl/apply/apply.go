@@ -51,6 +51,8 @@ type Applier struct {
 	readsOwnStore bool
 	// newer says that the server's objects may have fields that the decoded versions lack.
 	newer bool
+	// name is that of the undo of some incidents, and otherwise empty.
+	name string
 	// changedCRDs has the custom resources whose CRDs the command has changed.
 	changedCRDs map[string]bool
 
@@ -78,6 +80,22 @@ func New(client *kube.Client, env *cli.Env, o Options) *Applier {
 	return &Applier{
 		Client: client, env: env, scope: o.Scope, objects: o.Objects, wait: o.Wait, newer: o.Newer,
 		readsOwnStore: o.ReadsOwnStore, changedCRDs: map[string]bool{},
+	}
+}
+
+// SetName gives the writes the name of an undo, so that they are one incident. See undo.UndoName.
+func (a *Applier) SetName(name string) { a.name = name }
+
+func (a *Applier) undeleter() string { return undo.ManagerOfUndo(undo.Undeleter, a.name) }
+
+// reverter returns the field manager of the fields that are put back, unless another one had applied them.
+func (a *Applier) reverter() string { return undo.ManagerOfUndo("keelsonctl-revert", a.name) }
+
+// forDryRun returns an Applier whose writes kube-apiserver only checks.
+func (a *Applier) forDryRun() *Applier {
+	return &Applier{
+		Client: a.ForDryRun(), env: a.env, scope: a.scope, objects: a.objects, wait: a.wait, newer: a.newer, name: a.name,
+		changedCRDs: a.changedCRDs,
 	}
 }
 

@@ -79,7 +79,7 @@ func (a *Applier) checkAgain(ctx context.Context, plan *undo.Plan, dryRuns []*Dr
 
 // dryRun tries some steps. filter gets each error, and returns the one that counts.
 func (a *Applier) dryRun(ctx context.Context, plan *undo.Plan, steps []*undo.Step, filter func(*DryRunStep, error) error) []*DryRunStep {
-	dry := &Applier{Client: a.ForDryRun(), env: a.env, scope: a.scope, objects: a.objects, wait: a.wait, newer: a.newer, changedCRDs: a.changedCRDs}
+	dry := a.forDryRun()
 	creator := newCreator(dry, plan)
 	dryRuns := make([]*DryRunStep, len(steps))
 	tasks := make([]task, len(steps))

@@ -78,7 +78,7 @@ func (c *creator) checkStatusRight(ctx context.Context, s *undo.Step, r kube.Res
 	if !c.scope.IsConfined || !writesStatus || s.Result != undo.Created {
 		return nil
 	}
-	if err := c.PatchStatus(ctx, r, old, map[string]any{}, undo.Undeleter); isRefusedByRBAC(err) {
+	if err := c.PatchStatus(ctx, r, old, map[string]any{}, c.undeleter()); isRefusedByRBAC(err) {
 		return err
 	}
 	return nil

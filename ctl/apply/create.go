@@ -143,7 +143,7 @@ func (c *creator) createOrGet(ctx context.Context, s *undo.Step, r kube.Resource
 		old = suspended(old)
 		o = suspended(o)
 	}
-	live, err := c.Create(ctx, r, o, undo.Undeleter)
+	live, err := c.Create(ctx, r, o, c.undeleter())
 	if apierrors.IsInvalid(err) || apierrors.IsForbidden(err) {
 		// Admission and validation come first: an object that exists has used up its quota, or has its address.
 		if there, _ := c.Get(ctx, r, s.Object.Namespace, s.Object.Name); there != nil {
@@ -151,7 +151,7 @@ func (c *creator) createOrGet(ctx context.Context, s *undo.Step, r kube.Resource
 		}
 	}
 	for giveWay(s, old, o, err) {
-		live, err = c.Create(ctx, r, o, undo.Undeleter)
+		live, err = c.Create(ctx, r, o, c.undeleter())
 	}
 	if s.Is(undo.Pods) && apierrors.IsInvalid(err) && len(injectedIn(old)) > 0 {
 		if live, errWithout := c.createWithoutInjected(ctx, s, r, old, o); !apierrors.IsInvalid(errWithout) {
@@ -187,10 +187,12 @@ func (c *creator) getCreated(ctx context.Context, s *undo.Step, r kube.Resource)
 // existing handles an object whose name is taken. It changes only the ServiceAccount that a new namespace has got.
 func (c *creator) existing(ctx context.Context, s *undo.Step, r kube.Resource, o, live *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	switch {
+	case s.ReplacesClaim && c.DryRun():
+		s.Result = undo.Created
 	case live.GetDeletionTimestamp() != nil:
 		return nil, c.scope.Terminating(live)
 	case s.Is("serviceaccounts") && isPlainDefaultAccount(live) && manifest.LeftOut(o) == "":
-		live, err := c.Patch(ctx, r, live, o.Object, undo.Undeleter)
+		live, err := c.Patch(ctx, r, live, o.Object, c.undeleter())
 		if apierrors.IsConflict(err) {
 			return nil, errAgain
 		} else if err == nil {
@@ -265,7 +267,7 @@ func (c *creator) complete(ctx context.Context, s *undo.Step, r kube.Resource, o
 			}
 		}
 		if managers := oldManagers(old, live, s.RestoresStatus); undo.IsUnfinished(live) {
-			live, err = c.Patch(ctx, r, live, metadata("managedFields", managers), undo.Undeleter)
+			live, err = c.Patch(ctx, r, live, metadata("managedFields", managers), c.undeleter())
 		}
 		return err
 	})
@@ -294,7 +296,7 @@ func withOwners(has, refs []metav1.OwnerReference) []metav1.OwnerReference {
 func oldManagers(old, live *unstructured.Unstructured, hasStatus bool) []metav1.ManagedFieldsEntry {
 	entries := slices.DeleteFunc(old.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
 		isOfLostStatus := e.Subresource == "status" && !hasStatus
-		return isOfLostStatus || e.Manager == undo.Undeleter
+		return isOfLostStatus || undo.IsUndeleter(e.Manager)
 	})
 	for _, was := range old.GetOwnerReferences() {
 		for _, is := range live.GetOwnerReferences() {
@@ -307,7 +309,7 @@ func oldManagers(old, live *unstructured.Unstructured, hasStatus bool) []metav1.
 		}
 	}
 	for _, e := range live.GetManagedFields() {
-		if e.Manager != undo.Undeleter && !slices.ContainsFunc(entries, func(old metav1.ManagedFieldsEntry) bool { return fields.SameManager(old, e) }) {
+		if !undo.IsUndeleter(e.Manager) && !slices.ContainsFunc(entries, func(old metav1.ManagedFieldsEntry) bool { return fields.SameManager(old, e) }) {
 			entries = append(entries, e)
 		}
 	}

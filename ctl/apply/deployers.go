@@ -35,7 +35,7 @@ func (c *creator) resume(ctx context.Context, s *undo.Step, r kube.Resource, old
 	was, _, _ := unstructured.NestedFieldNoCopy(old.Object, "spec", "suspend")
 	err := retry.RetryOnConflict(conflicts, func() (err error) {
 		if live, err = c.getCreated(ctx, s, r); err == nil {
-			live, err = c.Patch(ctx, r, live, map[string]any{"spec": map[string]any{"suspend": was}}, undo.Undeleter)
+			live, err = c.Patch(ctx, r, live, map[string]any{"spec": map[string]any{"suspend": was}}, c.undeleter())
 		}
 		return err
 	})
@@ -57,14 +57,14 @@ func (a *Applier) pruneDeployer(ctx context.Context, r kube.Resource, s *undo.St
 			return errReplaced
 		}
 		if patch := undo.Disarming(s.KeyHistory, live); patch != nil {
-			if live, err = a.Patch(ctx, r, live, patch, reverter); err != nil {
+			if live, err = a.Patch(ctx, r, live, patch, a.reverter()); err != nil {
 				return err
 			}
 		}
 		if undo.Disarming(s.KeyHistory, live) != nil {
 			return errors.New("the object was not deleted, because it can't be suspended, and its finalizer would delete all that it has deployed")
 		}
-		err = a.DeleteUnchanged(ctx, r, live)
+		err = a.DeleteUnchanged(ctx, r, a.announce(ctx, r, live))
 		if err != nil && !apierrors.IsConflict(err) && !a.DryRun() {
 			return fmt.Errorf("%w. The object stays suspended, or without its finalizers", err)
 		}

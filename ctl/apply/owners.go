@@ -35,9 +35,9 @@ func unblock(s *undo.Step, refs []metav1.OwnerReference, refusal error) (changed
 
 // setOwners gives an object of the cluster other references.
 func (a *Applier) setOwners(ctx context.Context, s *undo.Step, r kube.Resource, live *unstructured.Unstructured, refs []metav1.OwnerReference) (*unstructured.Unstructured, error) {
-	manager := reverter
+	manager := a.reverter()
 	if s.Action == undo.Create {
-		manager = undo.Undeleter
+		manager = a.undeleter()
 	}
 	patched, err := a.Patch(ctx, r, live, metadata("ownerReferences", refs), manager)
 	if unblock(s, refs, err) {

@@ -19,9 +19,6 @@ import (
 	"keelson.io/keelson/undo/fields"
 )
 
-// reverter is the field manager of the fields that revert has put back, unless another one had applied them.
-const reverter = "keelsonctl-revert"
-
 var errReplaced = errors.New("the object was not deleted, because another object with the same name has replaced it")
 
 // change patches or deletes the object of a step.
@@ -49,6 +46,7 @@ func (a *Applier) change(ctx context.Context, s *undo.Step) error {
 }
 
 func (a *Applier) delete(ctx context.Context, r kube.Resource, o *unstructured.Unstructured) error {
+	a.announceDeletion(ctx, r, o)
 	switch err := a.Delete(ctx, r, o); {
 	case apierrors.IsConflict(err):
 		return errReplaced
@@ -142,11 +140,12 @@ func (a *Applier) send(ctx context.Context, r kube.Resource, s *undo.Step, both 
 			return nil, err
 		}
 	}
+	now = a.announceRemoval(ctx, r, now, target)
 	write := func() (*unstructured.Unstructured, error) {
 		if fields.SetsNull(now.Object, target.Object) { // in a merge patch, that would remove the field
-			return a.Update(ctx, r, target, reverter)
+			return a.Update(ctx, r, target, a.reverter())
 		}
-		return a.Patch(ctx, r, now, fields.MergePatch(now.Object, target.Object), reverter)
+		return a.Patch(ctx, r, now, fields.MergePatch(now.Object, target.Object), a.reverter())
 	}
 	live, err := write()
 	for giveWay(s, old, target, err) {
@@ -191,9 +190,9 @@ func (a *Applier) giveBack(ctx context.Context, r kube.Resource, s *undo.Step, l
 				return err
 			}
 		}
-		entries, moved, err := fields.GiveBack(live.GetManagedFields(), old.GetManagedFields(), reverter)
+		entries, moved, err := fields.GiveBack(live.GetManagedFields(), old.GetManagedFields(), a.reverter())
 		if moved && err == nil {
-			live, err = a.Patch(ctx, r, live, metadata("managedFields", entries), reverter)
+			live, err = a.Patch(ctx, r, live, metadata("managedFields", entries), a.reverter())
 		}
 		return err
 	})

@@ -83,7 +83,7 @@ func withoutInjected(pod, old *unstructured.Unstructured) *unstructured.Unstruct
 // createWithoutInjected creates a Pod that was refused with its injected containers. Some webhooks add theirs without
 // looking whether they are there already.
 func (c *creator) createWithoutInjected(ctx context.Context, s *undo.Step, r kube.Resource, old, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
-	live, err := c.Create(ctx, r, withoutInjected(o, old), undo.Undeleter)
+	live, err := c.Create(ctx, r, withoutInjected(o, old), c.undeleter())
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func (a *Applier) resize(ctx context.Context, r kube.Resource, now, target *unst
 	if !copyResources(request, target) {
 		return now, nil
 	}
-	resized, err := a.Resize(ctx, r, request, reverter)
+	resized, err := a.Resize(ctx, r, request, a.reverter())
 	if err != nil {
 		return nil, err
 	}

@@ -62,10 +62,15 @@ type stages struct {
 	stopsAtFailure bool
 }
 
-// Write writes the open steps of a plan, and reads them back.
-func (a *Applier) Write(ctx context.Context, plan *undo.Plan, options WriteOptions) {
+// Write writes the open steps of a plan, and reads them back. The steps get their own errors. The returned one is that
+// of the swap of disks.
+func (a *Applier) Write(ctx context.Context, plan *undo.Plan, options WriteOptions) error {
 	s := &stages{Applier: a, WriteOptions: options, plan: plan}
+	if plan.DiskSwap != nil {
+		return a.writeWithSwap(ctx, plan, func() { s.run(ctx) })
+	}
 	s.run(ctx)
+	return nil
 }
 
 // run writes stage after stage, and reads all back.

@@ -28,7 +28,7 @@ func (c *creator) restoreStatus(ctx context.Context, s *undo.Step, r kube.Resour
 			}
 		}
 		entries := live.GetManagedFields()
-		i := slices.IndexFunc(entries, func(e metav1.ManagedFieldsEntry) bool { return e.Manager != undo.Undeleter })
+		i := slices.IndexFunc(entries, func(e metav1.ManagedFieldsEntry) bool { return !undo.IsUndeleter(e.Manager) })
 		if i >= 0 && !isSuspendedForStatus(s, r) {
 			s.Unmet = true
 			s.Note(fmt.Sprintf("%s has written it before it had its status, so its operator may have treated it as new. "+
@@ -36,7 +36,7 @@ func (c *creator) restoreStatus(ctx context.Context, s *undo.Step, r kube.Resour
 		}
 		status = statusFor(old, live)
 		live.Object["status"] = status
-		live, err = c.UpdateStatus(ctx, r, live, undo.Undeleter)
+		live, err = c.UpdateStatus(ctx, r, live, c.undeleter())
 		return err
 	})
 	if err == nil {
@@ -66,7 +66,7 @@ func checkStatus(wanted map[string]any, live *unstructured.Unstructured) error {
 // hasOldStatus says whether an interrupted command has written the status already. The operator may have gone on since.
 func hasOldStatus(live *unstructured.Unstructured) bool {
 	return slices.ContainsFunc(fields.Entries(live), func(e fields.Entry) bool {
-		return e.Manager == undo.Undeleter && e.Subresource == "status"
+		return undo.IsUndeleter(e.Manager) && e.Subresource == "status"
 	})
 }
 

@@ -66,7 +66,7 @@ func (c *creator) reserveVolume(ctx context.Context, s *undo.Step, old, o *unstr
 			return err
 		}
 		patch := map[string]any{"spec": map[string]any{"claimRef": map[string]any{"uid": nil, "resourceVersion": nil}}}
-		if _, err := c.Patch(ctx, r, volume, patch, undo.Undeleter); apierrors.IsConflict(err) {
+		if _, err := c.Patch(ctx, r, volume, patch, c.undeleter()); apierrors.IsConflict(err) {
 			return errAgain
 		} else if err != nil {
 			return fmt.Errorf("can't reserve the PV %s for the restored PVC: %w", name, err)

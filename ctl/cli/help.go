@@ -17,6 +17,7 @@ import (
 // The titles under which the help lists flags.
 const (
 	ownFlags        = "Flags"
+	moreFlags       = "More flags"
 	connectionFlags = "Connection flags (as in etcdctl)"
 	kubectlFlags    = "Flags for kube-apiserver (as in kubectl)"
 	relayFlags      = "Flags for connecting through kube-apiserver"
@@ -47,7 +48,7 @@ func (a *Env) PrintHelp(cmd *cobra.Command) {
 	} else {
 		section("Commands", listCommands(cmd, ""))
 	}
-	for _, title := range []string{ownFlags, connectionFlags, kubectlFlags, relayFlags, locationFlags, globalFlags} {
+	for _, title := range []string{ownFlags, moreFlags, connectionFlags, kubectlFlags, relayFlags, locationFlags, globalFlags} {
 		section(title, a.listFlags(cmd, title))
 	}
 	section("Description", cmd.Long)
@@ -75,15 +76,26 @@ func listCommands(parent *cobra.Command, groupID string) string {
 	return lines.String()
 }
 
+// firstFlags is the annotation of ListFirst.
+const firstFlags = "first flags"
+
+// ListFirst names the flags of a command that most people need. The help lists them first, in this order.
+func ListFirst(cmd *cobra.Command, names ...string) {
+	cmd.Annotations = map[string]string{firstFlags: strings.Join(names, " ")}
+}
+
 // listFlags returns the flags of a command that belong under a title. Their texts are wrapped on a terminal. In a pipe,
 // each stays on its line.
 func (a *Env) listFlags(cmd *cobra.Command, title string) string {
 	listed := pflag.NewFlagSet(title, pflag.ContinueOnError)
-	listed.SortFlags = title != ownFlags // a command may choose the order of its own
+	listed.SortFlags = title != ownFlags && title != moreFlags // a command may choose the order of its own
 	add := func(f *pflag.Flag) {
-		if a.titleOfFlag(cmd, f) == title {
+		if a.titleOfFlag(cmd, f) == title && listed.Lookup(f.Name) == nil {
 			listed.AddFlag(f)
 		}
+	}
+	for name := range strings.FieldsSeq(cmd.Annotations[firstFlags]) {
+		add(cmd.Flag(name))
 	}
 	cmd.LocalFlags().VisitAll(add)
 	cmd.InheritedFlags().VisitAll(add)
@@ -93,7 +105,10 @@ func (a *Env) listFlags(cmd *cobra.Command, title string) string {
 // titleOfFlag returns the title under which a flag is listed. A command that replaces a global flag, as get does with
 // --output, has it among its own.
 func (a *Env) titleOfFlag(cmd *cobra.Command, f *pflag.Flag) string {
+	first := strings.Fields(cmd.Annotations[firstFlags])
 	switch {
+	case slices.Contains(first, f.Name):
+		return ownFlags
 	case a.Connection.HasFlag(f):
 		return connectionFlags
 	case kube.IsFlag(f):
@@ -104,6 +119,8 @@ func (a *Env) titleOfFlag(cmd *cobra.Command, f *pflag.Flag) string {
 		return locationFlags
 	case cmd.Root().PersistentFlags().Lookup(f.Name) == f, f.Name == "help":
 		return globalFlags
+	case len(first) > 0:
+		return moreFlags
 	}
 	return ownFlags
 }

@@ -29,6 +29,11 @@ func (p *Input) readClosed(ctx context.Context, r *Request, ids []undo.ID) (err 
 		return nil
 	}
 	cluster := r.Cluster
+	if cluster == nil && r.Connect == nil {
+		p.Objects.Unreadable[undo.Area{Resource: undo.Secrets}] = true
+		p.WarnOfClosedSecrets()
+		return nil
+	}
 	if cluster == nil {
 		if cluster, err = r.Connect(); err != nil {
 			return err

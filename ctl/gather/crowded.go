@@ -43,7 +43,7 @@ func (p *Input) checkCrowded(since Point) error {
 	}
 	lines := []string{"nothing is written, because the command needs versions that are lost: " + strings.Join(problems, "; ")}
 	hasOthers := slices.ContainsFunc(p.Scope.Targets, func(t undo.Target) bool { return !slices.Contains(lacking, t.Resource) })
-	if hasOthers || p.Scope.IsWide() {
+	if hasOthers || len(p.Scope.Targets) == 0 {
 		lines = append(lines, adviseToExclude(lacking))
 	}
 	// Without a point in time, the command is about one deletion, which a later point would not cover.

@@ -105,6 +105,19 @@ func (f *fallback) askSettings(ctx context.Context) {
 	}
 }
 
+// firstWrite returns the revision after which the WAL archive has each write, or 0 if there is no such archive.
+func (f *fallback) firstWrite(ctx context.Context) (revision int64) {
+	if f.unasked {
+		f.askSettings(ctx)
+	}
+	for _, b := range f.backups {
+		if b.Log != nil {
+			revision = max(b.Begins(), 1)
+		}
+	}
+	return revision
+}
+
 // systemAt returns the namespace kube-system, whose UID tells clusters of Kubernetes apart. Its Key is empty if there
 // is none.
 func systemAt(ctx context.Context, from versions.Source, prefix string, at versions.Moment) (versions.Version, error) {

@@ -16,7 +16,9 @@ type Point struct{ Flag, Text string }
 
 // Request is what the user has asked for, apart from what Input.Scope has already.
 type Request struct {
-	Args  []string
+	Args []string
+	// IDs name incidents, in place of Args and Point.
+	IDs   []int64
 	Point Point
 	Filters
 	// Fallback is the flag --fallback. It gets the member's backup location if that is read.
@@ -26,7 +28,7 @@ type Request struct {
 	Backups func() (string, error)
 	// Cluster is nil without --apply and --dry-run.
 	Cluster *kube.Client
-	// Connect reaches the cluster in that case, if Secrets are closed to the user.
+	// Connect reaches the cluster in that case, if Secrets are closed to the user. It may be nil.
 	Connect func() (*kube.Client, error)
 }
 
@@ -37,8 +39,13 @@ func (p *Input) Gather(ctx context.Context, r Request) (incomplete, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(r.IDs) > 0 {
+		if err := p.findChosen(ctx, r.IDs, backups); err != nil {
+			return nil, err
+		}
+	}
 	if p.Scope.Reverts { // before any name is read, because only the backups may know the type
-		backups.extendSource(p.Since, p.Scope.Manager != "")
+		backups.extendSource(p.Since, p.Scope.Manager != "" || len(r.IDs) > 0)
 	}
 	if p.Arguments, err = p.References(ctx, r.Args); err != nil {
 		return nil, err

@@ -47,6 +47,8 @@ type Input struct {
 
 	Scope     undo.Scope
 	Arguments []history.Reference
+	// Found is set if the user has chosen incidents.
+	Found *Found
 	// Since is the point in time, and Until the end of the incident. Each may be zero.
 	Since, Until versions.Moment
 

@@ -20,14 +20,31 @@ import (
 
 // This file reads the past: what the arguments cover, and then what the planner asks for. It decides nothing.
 
-// readChanges reads all versions that the arguments of revert have had since the point in time.
-func (p *Input) readChanges(ctx context.Context, args []string, since Point) error {
-	selections, err := p.Selections(ctx, args, p.Since)
-	if err != nil {
-		return err
+// selectChanges selects the objects that a revert may change.
+func (p *Input) selectChanges(ctx context.Context, args []string) ([]versions.Selection, error) {
+	if p.Scope.Chosen != nil {
+		return p.chosenSelections(), nil
 	}
+	selections, err := p.Selections(ctx, args, p.Since)
 	if len(args) == 0 {
 		selections = history.WithoutEventsAndLeases(selections)
+	}
+	return selections, err
+}
+
+// explain says for which flag an error is. The incidents of an undo have no such flag.
+func (since Point) explain(err error) error {
+	if since.Text == "" {
+		return err
+	}
+	return fmt.Errorf("can't revert with --%s %s: %w", since.Flag, since.Text, err)
+}
+
+// readChanges reads all versions that the arguments of revert have had since the point in time.
+func (p *Input) readChanges(ctx context.Context, args []string, since Point) error {
+	selections, err := p.selectChanges(ctx, args)
+	if err != nil {
+		return err
 	}
 	for _, s := range selections {
 		res := &queryResult{Selection: s, since: p.Since, histories: map[string]*undo.KeyHistory{}}
@@ -37,7 +54,7 @@ func (p *Input) readChanges(ctx context.Context, args []string, since Point) err
 			return err
 		}
 		if err := history.CheckCreated(s.Namespace, res.Period); err != nil {
-			return fmt.Errorf("can't revert with --%s %s: %w", since.Flag, since.Text, err)
+			return since.explain(err)
 		}
 		if p.Scope.Manager != "" && res.GapUntil != 0 {
 			return fmt.Errorf("--by needs a record of every write after the --since time, "+
@@ -52,7 +69,7 @@ func (p *Input) readChanges(ctx context.Context, args []string, since Point) err
 	p.ForOlder = p.Objects.Backups.Advice() // the member has told by now whether it has backups
 	short, err := p.CheckHistory(ctx, p.Since)
 	if err != nil {
-		return fmt.Errorf("can't revert with --%s %s: %w", since.Flag, since.Text, err)
+		return since.explain(err)
 	}
 	maps.Copy(p.Short, short)
 	// These objects would look new. So would those of a crowded resource, but checkCrowded lets no plan write them.

@@ -71,10 +71,10 @@ func describe(key registry.Key, e *Edit, before, after *state) Details {
 	// A deletion ends each Pod and each Job, so the version before it says more.
 	beginsDeletion := !d.WasTerminating && (d.Terminating || e.Operation == "delete")
 	subject := after
-	if e.Operation == "delete" || (beginsDeletion && before.metadata() != nil) {
+	if e.Operation == "delete" || (beginsDeletion && before.Metadata() != nil) {
 		subject = before
 	}
-	object := subject.metadata()
+	object := subject.Metadata()
 	if object == nil { // what can't be read may be the mistake
 		return d
 	}
@@ -108,9 +108,9 @@ func describe(key registry.Key, e *Edit, before, after *state) Details {
 func hasFinished(k registry.Key, s *state) bool {
 	resource := cli.ResourceName(k.Group, k.Resource)
 	mayRun := resource == "jobs.batch" || resource == undo.Pods || nature.OfResource(k.Group, k.Resource) == nature.Custom
-	if !mayRun || s.content() == nil {
+	if !mayRun || s.Content() == nil {
 		return false
 	}
-	reason := manifest.LeftOut(s.content())
+	reason := manifest.LeftOut(s.Content())
 	return reason == manifest.Finished || reason == manifest.Taken
 }

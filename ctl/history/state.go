@@ -32,16 +32,16 @@ func newState(value []byte) *state {
 	return s
 }
 
-// metadata returns nil if the object can't be read.
-func (s *state) metadata() *metav1.PartialObjectMetadata {
+// Metadata returns nil if the object can't be read.
+func (s *state) Metadata() *metav1.PartialObjectMetadata {
 	if s.decodedMetadata == nil && s.entries != nil {
 		s.decodedMetadata, _ = manifest.Metadata(s.value) // it is nil after an error
 	}
 	return s.decodedMetadata
 }
 
-// content returns nil if the object can't be read.
-func (s *state) content() *unstructured.Unstructured {
+// Content returns nil if the object can't be read.
+func (s *state) Content() *unstructured.Unstructured {
 	if s.decodedContent == nil && s.entries != nil {
 		s.decodedContent, _ = manifest.DecodeContent(s.value) // it is nil after an error
 	}
@@ -50,14 +50,14 @@ func (s *state) content() *unstructured.Unstructured {
 
 // isTerminating says whether the deletion of the object has begun.
 func (s *state) isTerminating() bool {
-	o := s.metadata()
+	o := s.Metadata()
 	return o != nil && o.DeletionTimestamp != nil
 }
 
 // changesTo returns the changed fields as a function names them, or nothing if one of the objects can't be read.
 func (s *state) changesTo(after *state, changes func(before, after *unstructured.Unstructured) []string) []string {
-	if s.content() == nil || after.content() == nil {
+	if s.Content() == nil || after.Content() == nil {
 		return nil
 	}
-	return changes(s.content(), after.content())
+	return changes(s.Content(), after.Content())
 }

@@ -14,6 +14,7 @@ import (
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/registry/object/manifest"
+	"keelson.io/keelson/undo"
 )
 
 // clockTolerance is how much earlier than the write before a write may be requested. It can wait for a while in a
@@ -45,6 +46,8 @@ func CheckClocks(warn func(string), writes []Edit) {
 type WriteOptions struct {
 	Labels  *Labels // that an object must have before or after a write
 	Details bool    // of each write are needed
+	// Facts, unless it is nil, gets what undo.FindIncidents needs of the writes.
+	Facts func(*undo.Write)
 }
 
 // EachWrite passes the writes since a point in time to fn, in no order, and returns the revision up to which it has
@@ -67,11 +70,12 @@ func (o *Reader) EachWrite(ctx context.Context, args []string, since versions.Mo
 		if err != nil {
 			return 0, err
 		}
+		p.finish()
+		p.passFacts(period)
 		if until == 0 || period.Until < until {
 			until = period.Until
 		}
 	}
-	p.finish()
 	if p.undecided > 0 {
 		o.Warn(fmt.Sprintf("--selector skips writes whose labels are not known, "+
 			"because the object is encrypted or the history does not keep that version (writes skipped: %d)", p.undecided))
@@ -131,7 +135,8 @@ type pairing struct {
 	waiting map[versionID]pendingWrite // writes whose previous version has not come yet
 	fn      func(Edit)
 
-	undecided int // writes that were left out because their labels are not known
+	facts     []*undo.Write // that Facts has not got yet
+	undecided int           // writes that were left out because their labels are not known
 }
 
 func newPairing(fn func(Edit)) *pairing {
@@ -168,10 +173,12 @@ func (p *pairing) add(v versions.Version) error {
 	here := versionID{v.Key, v.Revision}
 	before, known := p.before[here]
 	delete(p.before, here)
-	// Only a selector and the details need the version before a deletion.
-	plainDeletion := v.Deleted && p.Labels == nil && !p.Details
+	// Only a selector, the details and the facts need the version before a deletion.
+	plainDeletion := v.Deleted && p.Labels == nil && !p.Details && p.Facts == nil
 	switch {
-	case v.Earlier || v.Assumed:
+	case v.Assumed:
+	case v.Earlier:
+		p.addEarlierFacts(v, after)
 	case known:
 		p.pass(pendingWrite{w, v.Object, after}, before)
 	case v.Created || plainDeletion:
@@ -187,6 +194,7 @@ func (p *pairing) finish() {
 	for _, pending := range p.waiting {
 		p.pass(pending, &state{})
 	}
+	clear(p.waiting)
 }
 
 // pass compares the states before and after a write, and passes the write to fn.
@@ -197,7 +205,9 @@ func (p *pairing) pass(w pendingWrite, before *state) {
 		}
 		return
 	}
+	isTimed := !w.Time.IsZero()
 	w.attribute(before, w.after)
+	p.addFacts(w, before, isTimed)
 	if p.fields && w.Operation == "update" {
 		w.Fields = before.changesTo(w.after, manifest.Changes)
 		w.Summary = strings.Join(before.changesTo(w.after, render.Changes), ", ")

@@ -62,6 +62,15 @@ func (c *Client) Get(ctx context.Context, r Resource, namespace, name string) (*
 	return o, err
 }
 
+// List returns the objects of a namespace.
+func (c *Client) List(ctx context.Context, r Resource, namespace string) ([]unstructured.Unstructured, error) {
+	list, err := c.in(r, namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	return list.Items, nil
+}
+
 // Find is Get by the kind. An object of a kind that is not served does not exist.
 func (c *Client) Find(ctx context.Context, kind schema.GroupVersionKind, namespace, name string) (*unstructured.Unstructured, error) {
 	r, err := c.Resource(ctx, kind)

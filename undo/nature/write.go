@@ -27,7 +27,7 @@ type Write struct {
 // the operator's own objects, because a faulty operator may be what people are looking for.
 func (w Write) ByControlPlane() bool {
 	switch {
-	case slices.ContainsFunc(w.Managers, func(manager string) bool { return !isControlPlane(manager) }):
+	case slices.ContainsFunc(w.Managers, func(manager string) bool { return !IsControlPlane(manager) }):
 		return false
 	case !w.Unnamed:
 		return true
@@ -47,15 +47,15 @@ func (w Write) ByControlPlane() bool {
 func (w Write) IsReplaceable() bool {
 	entries := w.Object.GetManagedFields()
 	byOthers := slices.ContainsFunc(entries, func(e metav1.ManagedFieldsEntry) bool {
-		return e.Subresource != "status" && !isControlPlane(e.Manager)
+		return e.Subresource != "status" && !IsControlPlane(e.Manager)
 	})
 	isPVC := w.Group == "" && w.Resource == "persistentvolumeclaims"
 	isDerived := Of(w.Group, w.Resource, w.Object) == Derived
 	return isDerived && len(entries) > 0 && !byOthers && !isPVC
 }
 
-// isControlPlane is IsKubernetes with the kubelet, the scheduler, and the controllers that have names of their own.
-func isControlPlane(manager string) bool {
+// IsControlPlane is IsKubernetes with the kubelet, the scheduler, and the controllers that have names of their own.
+func IsControlPlane(manager string) bool {
 	others := []string{"kubelet", "kube-scheduler", "clusterrole-aggregation-controller"}
 	return IsKubernetes(manager) || slices.Contains(others, manager) || strings.HasPrefix(manager, "api-priority-and-fairness-config-")
 }

@@ -31,8 +31,10 @@ type obstacles struct {
 	refused    []*undo.Step
 	incomplete []*undo.KeyHistory
 	closed     []undo.Target
-	// access and status have the steps with these questions.
-	access, status []*undo.Step
+	// access, status and helm have the steps with these questions.
+	access, status, helm []*undo.Step
+	// asksToPause and asksToSwap are as in the plan.
+	asksToPause, asksToSwap bool
 }
 
 // questionsOf returns the obstacles that even --partial does not remove.
@@ -43,8 +45,12 @@ func questionsOf(w *work) (o obstacles) {
 			o.access = append(o.access, s)
 		case undo.AboutStatus:
 			o.status = append(o.status, s)
+		case undo.AboutHelm:
+			o.helm = append(o.helm, s)
 		}
 	}
+	o.asksToPause = w.AsksToPause()
+	o.asksToSwap = w.AsksToSwap()
 	return o
 }
 
@@ -70,7 +76,7 @@ func (c *command) obstaclesOf(w *work) obstacles {
 	isBlocked := w.IsBlocked()
 	for _, s := range w.Steps {
 		// An answer to a question should not end in a failure that is known already.
-		needsAnswer := isBlocked || (!s.IsOpen() && len(o.access)+len(o.status) > 0)
+		needsAnswer := isBlocked || (!s.IsOpen() && w.HasQuestions())
 		hasOtherReason := s.Pending != nil || s.NeedsAdministrator || o.isInsideHelm || slices.Contains(w.Unread, s.KeyHistory)
 		if s.Trouble && needsAnswer && !hasOtherReason {
 			o.blocked = append(o.blocked, s)
@@ -107,6 +113,9 @@ func (o *obstacles) reasons(w *work) (all []reason) {
 	add(len(o.access) > 0, "the plan gives back access that may have been revoked on purpose, with "+whereAll(historiesOf(o.access)), "")
 	add(len(o.status) > 0, "an operator may load an initial backup over your data if "+whereAll(historiesOf(o.status))+
 		" came back without a status", "")
+	add(len(o.helm) > 0, "Helm has not ended its operation, and would go on after the undo if it is still running", "")
+	add(o.asksToSwap, "new disks have taken the place of the old ones", "")
+	add(o.asksToPause, "the deployer that has made the writes would make them again", "")
 	return all
 }
 
@@ -163,10 +172,11 @@ func (c *command) tellAnswers(w *work, o *obstacles) {
 	if len(o.closed) > 0 {
 		say(c.Err, "Each command below leaves out the objects of the type %s.", typesOf(o.closed))
 	}
+	consents := c.tellConsents(w, o)
 	c.tellNamesakes(w, slices.Concat(skipped, historiesOf(o.access)))
 	tell := func(heading string, previews bool, answers ...[]string) {
 		typed := c.typedAgain(w, o, previews)
-		words := slices.Concat([]string{typed}, undo.TargetsFlag("exclude", append(namesOfAll(skipped), o.closed...)), slices.Concat(answers...))
+		words := slices.Concat([]string{typed}, undo.TargetsFlag("exclude", append(namesOfAll(skipped), o.closed...)), consents, slices.Concat(answers...))
 		say(c.Err, "%s", heading)
 		say(c.Err, "    %s", strings.Join(words, " "))
 	}
@@ -183,6 +193,8 @@ func (c *command) tellAnswers(w *work, o *obstacles) {
 	case len(access) > 0:
 		tell("To leave the access revoked, run:", false, revoked)
 		tell("To give the access back, run:", false, undo.TargetsFlag("include", access))
+	case len(consents) > 0:
+		tell("To go on, run:", false)
 	default:
 		tell("To continue with the other objects, run:", false)
 	}

@@ -23,11 +23,12 @@ import (
 	"keelson.io/keelson/undo"
 )
 
-// command is what undelete and revert share.
+// command is what undo, undelete and revert share.
 type command struct {
 	*cli.Env
 	*history.Reader
 	options
+	name    string
 	flags   *pflag.FlagSet
 	reverts bool
 
@@ -36,6 +37,9 @@ type command struct {
 	waited   bool
 	applied  bool // the plan was written
 	told     map[string]bool
+	// ids name the incidents of undo, and beforeWrite is what that command does between the dry run and the first write.
+	ids         []int64
+	beforeWrite func(context.Context, *work) error
 	// contextNamespace is set if the user has passed neither -n nor -A to a command for the whole cluster.
 	contextNamespace string
 }
@@ -47,6 +51,7 @@ func (c *command) addFlags(cmd *cobra.Command, prepare func(args []string) error
 	needs := c.Needs(cmd)
 	needs.KubeAPIServer = &c.kube
 	needs.LocationFlags = append(needs.LocationFlags, &c.fallback)
+	c.name = cmd.Name()
 	c.flags = cmd.Flags()
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
@@ -59,8 +64,8 @@ func (c *command) addFlags(cmd *cobra.Command, prepare func(args []string) error
 		c.contents = gather.NewContents(c.Reader)
 		c.told = map[string]bool{}
 		defer func() { err = errors.Join(err, c.contents.Close()) }()
-		// A source has one newest revision. So it is opened again to see the end of a deletion.
-		if err = run(cmd, args); errors.Is(err, errEnded) {
+		// A source has one newest revision. So it is opened again to see what has happened meanwhile.
+		for err = errAgain; errors.Is(err, errAgain); {
 			err = run(cmd, args)
 		}
 		if err == nil && c.applied {
@@ -113,7 +118,7 @@ func (c *command) makePlan(ctx context.Context, args []string, since gather.Poin
 		w.cluster, err = c.connect(ctx, w.Input)
 	}
 	w.Scope.Commands = c.commands() // which has the kubeconfig by now
-	request := gather.Request{Args: args, Point: since, Filters: c.Filters, Fallback: &c.fallback, Partial: c.partial, Backups: c.Backups}
+	request := gather.Request{Args: args, IDs: c.ids, Point: since, Filters: c.Filters, Fallback: &c.fallback, Partial: c.partial, Backups: c.Backups}
 	request.Connect = func() (*kube.Client, error) { return c.kube.Connect(c.Env.Warn) }
 	if err == nil {
 		if w.cluster != nil {
@@ -162,7 +167,13 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 	}
 	stops := c.stops(w)
 	obstacles := c.obstaclesOf(w)
+	if c.beforeWrite != nil && !stops && !c.kube.DryRun() && ctx.Err() == nil {
+		if err := c.beforeWrite(ctx, w); err != nil {
+			return err
+		}
+	}
 	c.tell(w)
+	var errSwap error
 	switch {
 	case ctx.Err() != nil:
 	case c.kube.DryRun():
@@ -171,7 +182,7 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 	case stops:
 		apply.Halt(w.Open())
 	default:
-		w.cluster.Write(ctx, w.Plan, apply.WriteOptions{Title: title, DryRuns: dryRuns, Partial: c.partial})
+		errSwap = w.cluster.Write(ctx, w.Plan, apply.WriteOptions{Title: title, DryRuns: dryRuns, Partial: c.partial})
 		c.applied = true
 		c.tellWhatToSave(w)
 	}
@@ -180,6 +191,9 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 	}
 	c.judge(w)
 	err := report(ctx, c.Env, w.Steps, columns...)
+	if errSwap != nil {
+		return errSwap
+	}
 	if slices.ContainsFunc(w.Steps, apply.IsHalted) && err != nil && mustCheck {
 		return fmt.Errorf("%w. Some steps were skipped after the failure. With --partial, these steps run anyway, "+
 			"even if they depend on a failed step", err)
@@ -205,7 +219,7 @@ func (c *command) tellLeftOut(ctx context.Context, w *work, planned []*undo.Step
 }
 
 // hasEnded says whether an error leaves nothing more to say. A further command would distract from those of a refusal.
-func hasEnded(err error) bool { return errors.Is(err, errEnded) || errors.Is(err, errRefused) }
+func hasEnded(err error) bool { return errors.Is(err, errAgain) || errors.Is(err, errRefused) }
 
 // say prints a line for people. A command does not fail because nobody reads it.
 func say(out io.Writer, format string, args ...any) {

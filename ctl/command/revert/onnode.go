@@ -68,14 +68,16 @@ func (w *work) hasUndecrypted() bool {
 // portableCommand returns the typed command as a dry run, without what depends on this machine: its files, its time
 // zone and the namespace of its context.
 func (c *command) portableCommand(program string, w *work) string {
-	words := []string{program, "undelete"}
-	if c.reverts {
-		words = []string{program, "revert"}
-	}
+	words := []string{program, c.name}
 	for _, arg := range w.args {
 		words = append(words, cmdline.Quote(arg))
 	}
-	words = slices.Concat(words, absolute(w.point.Flag, w.Since), absolute("until", w.Until))
+	for _, id := range c.ids {
+		words = append(words, fmt.Sprint(id))
+	}
+	if len(c.ids) == 0 {
+		words = slices.Concat(words, absolute(w.point.Flag, w.Since), absolute("until", w.Until))
+	}
 	if c.Namespace == "" {
 		words = append(words, "-A")
 	} else {

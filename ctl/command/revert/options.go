@@ -13,7 +13,7 @@ import (
 	"keelson.io/keelson/ctl/kube"
 )
 
-// options are the flags that both commands have.
+// options are the flags that all three commands have.
 type options struct {
 	kube           kube.Flags
 	apply, partial bool
@@ -21,6 +21,8 @@ type options struct {
 	wait           time.Duration
 	fallback       string
 	until          string
+	// Only undo has these.
+	pauses, withoutPause, swapsDisks, assumesStopped bool
 	gather.Filters
 }
 

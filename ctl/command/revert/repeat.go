@@ -21,6 +21,7 @@ var (
 	ownFlags = []string{
 		"since", "to", "until", "by", "namespace", "all-namespaces", "selector", "include", "include-unknown", "force", "prune",
 		"apply", "dry-run", "partial", "reveal", "output", "restore-status", "without-status",
+		"all", "pause", "without-pause", "swap-disks", "assume-stopped",
 	}
 	undoFlags = []string{"exclude", "fallback", "other-cluster", "wait"}
 )

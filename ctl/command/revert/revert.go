@@ -8,14 +8,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/gather"
@@ -90,9 +88,12 @@ func NewRevertCommand(a *cli.Env) *cobra.Command {
 	f.BoolVar(&r.force, "force", false, "With --by or --until, also overwrite conflicting later changes.")
 	f.BoolVar(&r.prune, "prune", false, "Delete the objects that were created after the point in time.")
 	r.addFlags(cmd, func([]string) error { return cmp.Or(r.check(), r.takeNamespace(cmd, r.Reader)) })
-	f.Lookup("snapshot").Usage = "On etcd, the snapshot from which to read versions that etcd has compacted."
+	f.Lookup("snapshot").Usage = snapshotOfEtcdHelp
+	cli.ListFirst(cmd, "to", "by", "since", "until", "namespace", "all-namespaces", "apply", "dry-run", "exclude", "prune")
 	return cmd
 }
+
+const snapshotOfEtcdHelp = "On etcd, the snapshot from which to read versions that etcd has compacted."
 
 // revert is the command.
 type revert struct {
@@ -175,61 +176,4 @@ func (r *revert) noteWriters(w *work) error {
 			"Stop it first, or it will overwrite the reverted fields", r.by, cli.Age(last)))
 	}
 	return nil
-}
-
-// show prints the differences that --apply would make, and the plan.
-func (r *revert) show(ctx context.Context, w *work) error {
-	stops := r.stops(w)
-	obstacles := r.obstaclesOf(w)
-	r.tell(w)
-	for _, s := range inReadingOrder(w.Open()) {
-		s.Result = s.Action.Done()
-		if err := r.printDifference(s); ctx.Err() != nil {
-			return ctx.Err()
-		} else if err != nil {
-			s.Fail(err.Error())
-		}
-	}
-	env := *r.Env
-	if env.Output == cli.FormatTable {
-		env.Out = env.Err // the differences are the result
-	}
-	if stops {
-		return errors.Join(r.reportStop(ctx, &env, w, revertColumns), r.explainStop(w, obstacles))
-	}
-	r.judge(w)
-	err := report(ctx, &env, w.Steps, revertColumns...)
-	say(env.Err, "Nothing is changed without --apply.")
-	return err
-}
-
-func (r *revert) printDifference(s *undo.Step) (err error) {
-	if r.Output != cli.FormatTable {
-		return nil
-	}
-	var both [2]*unstructured.Unstructured
-	if s.Action != undo.Create {
-		if both[0], err = s.Now(); err != nil {
-			return err
-		}
-	}
-	if both[1], err = s.Wanted(); err != nil {
-		return err
-	}
-	names := [2]string{fmt.Sprintf("%s\trevision %d", s.Key, s.Last().Revision), s.Key + "\treverted"}
-	for k, o := range both {
-		if o == nil {
-			names[k] = "/dev/null"
-			continue
-		}
-		delete(o.Object, "status")
-		for _, field := range []string{"managedFields", "resourceVersion", "generation"} {
-			unstructured.RemoveNestedField(o.Object, "metadata", field)
-		}
-	}
-	text, err := r.Compare(both, names)
-	if err == nil {
-		_, err = io.WriteString(r.Out, text)
-	}
-	return err
 }

@@ -32,10 +32,10 @@ func (c *command) tell(w *work) {
 	c.WarnOfShort(w.Short)
 	c.tellCrowdedSecrets(w)
 	for _, note := range w.Notes {
-		say(c.Err, "%s", note)
+		c.sayOnce(note)
 	}
 	for _, note := range w.Remarks {
-		say(c.Err, "%s", note)
+		c.sayOnce(note)
 	}
 }
 
@@ -139,10 +139,10 @@ func count(n int, one, several string) string {
 	return fmt.Sprintf("%d %s", n, several)
 }
 
-// errEnded says that a deletion was under way when the source was read.
-var errEnded = errors.New("a deletion was still in progress when the objects were read. Run the command again")
+// errAgain says that the command begins again, because it has waited, paused a deployer, or got an answer.
+var errAgain = errors.New("the cluster has changed since the objects were read. Run the command again")
 
-// awaitDeletions waits once for the pending deletions, and then returns errEnded. Kubernetes can't stop a deletion, and
+// awaitDeletions waits once for the pending deletions, and then returns errAgain. Kubernetes can't stop a deletion, and
 // the command is often typed seconds after it.
 func (c *command) awaitDeletions(ctx context.Context, w *work) error {
 	pending := w.Pending()
@@ -166,7 +166,7 @@ func (c *command) awaitDeletions(ctx context.Context, w *work) error {
 		}
 	}
 	if c.waited {
-		return errEnded
+		return errAgain
 	}
 	return nil
 }

@@ -91,6 +91,7 @@ func NewUndeleteCommand(a *cli.Env) *cobra.Command {
 		u.findContextNamespace(cmd, args)
 		return u.prepare(cmd)
 	})
+	cli.ListFirst(cmd, "since", "until", "namespace", "all-namespaces", "apply", "dry-run", "exclude", "include", "reveal", "output")
 	return cmd
 }
 
