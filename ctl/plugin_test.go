@@ -44,7 +44,7 @@ func TestPluginCommandLine(t *testing.T) {
 		"kubectl-keelson get cm --insecure-skip-tls-verify":    "pass --certificate-authority",
 		"kubectl-keelson get cm --pod a --pod-context typo":    "Pass one of its contexts with --pod-context: c",
 		"keelsonctl get cm --as root":                          "--as only applies with --pod",
-		"kubectl-keelson undo":                                 "Did you mean 'kubectl keelson undelete'",
+		"kubectl-keelson undelte":                              "Did you mean 'kubectl keelson undelete'",
 		"kubectl-keelson get cm --wide":                        "See 'kubectl keelson get --help'",
 		"keelsonctl get cm --pod a --cacert ca.crt":            "--cacert does not apply",
 		"keelsonctl get cm --context c":                        "--context only applies with --pod",

@@ -115,6 +115,9 @@ func (i *Incident) MayReachFurther(namespace string) bool {
 	})
 }
 
+// IsUndo says whether the incident is the undo of others.
+func (i *Incident) IsUndo() bool { return i.undo != "" }
+
 // IsCommit says whether the incident is a revision of a source, which several deployers may share.
 func (i *Incident) IsCommit() bool { return i.commit.revision != "" }
 

@@ -254,6 +254,8 @@ type Present struct {
 	Converted map[*KeyHistory]*Version
 	// Records asks for the versions of some of Helm's records from a time on, which may be zero.
 	Records map[*KeyHistory]time.Time
+	// HelmReleases asks for the versions that some of those have had since the point in time.
+	HelmReleases []ID
 	// Deleted asks whether the cluster is still deleting some objects, if the source can't tell.
 	Deleted []*KeyHistory
 	// Incident is the first write that the plan may undo, if a step may start a program or has a deployer. It asks for
@@ -422,6 +424,7 @@ func (p *planner) askForDeployers(needs *Present, ids []ID) {
 		needs.Areas[Area{Resource: id.Resource}] = true
 		if id.Resource == HelmReleases {
 			needs.Areas[Area{Resource: Kustomizations}] = true
+			needs.HelmReleases = append(needs.HelmReleases, id)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -34,6 +35,9 @@ type Pause struct {
 	Now *unstructured.Unstructured
 	// Obstacle says why the undo can't pause the deployer.
 	Obstacle string
+
+	// OldStatus is the merge patch for the status of a HelmRelease whose records go back, or nil.
+	OldStatus map[string]any
 
 	// depth is the number of deployers above it.
 	depth int
@@ -145,12 +149,15 @@ func (p *planner) findPauses() {
 	p.plan.Pauses = slices.SortedFunc(maps.Values(found), func(a, b *Pause) int {
 		return cmp.Or(cmp.Compare(a.depth, b.depth), compareIDs(a.ID(), b.ID()))
 	})
+	for _, pause := range p.plan.Pauses {
+		pause.OldStatus = p.oldStatusOf(pause)
+	}
 	p.plan.NeedsPause = isNeeded && !p.WithoutPause
 	if !p.plan.NeedsPause {
 		return
 	}
 	for _, s := range p.plan.Steps {
-		if slices.ContainsFunc(s.Last().Deployers(), func(id ID) bool { return slices.Contains(ids, id) }) {
+		if o := p.Chosen.objects[s.ID()]; o != nil && len(o.by) > 0 {
 			s.Differences &^= ManagedByGitOps
 		}
 	}
@@ -184,6 +191,50 @@ func (p *planner) addPause(found map[ID]*Pause, id ID) *Pause {
 		}
 	}
 	return pause
+}
+
+// releaseStatus are the fields in which a HelmRelease describes its last operation.
+var releaseStatus = []string{"history", "inventory", "observedPostRenderersDigest", "observedCommonMetadataDigest"}
+
+// oldStatusOf returns Pause.OldStatus. If its status does not fit the records, a HelmRelease upgrades the release when
+// it is resumed, although nothing has changed. The chart may then generate another password.
+func (p *planner) oldStatusOf(pause *Pause) map[string]any {
+	if !pause.Is(HelmReleases) || pause.Now == nil {
+		return nil
+	}
+	var first int64
+	for id, o := range p.Chosen.objects {
+		if releaseOfRecord(id) != releaseOf(pause.Now) {
+			continue
+		}
+		if s := p.steps[id]; !p.covers(id.absent()) || p.Excludes(id.absent()) || (s != nil && !s.takesEffect()) {
+			return nil
+		}
+		first = min(cmp.Or(first, o.first), o.first)
+	}
+	then := pause.at(first - 1)
+	if first == 0 || then == nil || then.uid != pause.Last().uid {
+		return nil
+	}
+	old, err := p.Load(pause.KeyHistory, then)
+	if err != nil {
+		return nil
+	}
+	was, _ := old.Object["status"].(map[string]any)
+	is, _ := pause.Now.Object["status"].(map[string]any)
+	if reflect.DeepEqual(was["history"], is["history"]) {
+		return nil
+	}
+	patch := map[string]any{}
+	for _, field := range releaseStatus {
+		patch[field] = was[field]
+	}
+	return patch
+}
+
+// HasWork says whether the plan has anything to write or to report.
+func (p *Plan) HasWork() bool {
+	return len(p.Steps) > 0 || p.DiskSwap != nil || slices.ContainsFunc(p.Pauses, func(pause *Pause) bool { return pause.OldStatus != nil })
 }
 
 // Unpaused returns the deployers that would work against the plan.

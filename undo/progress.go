@@ -153,6 +153,9 @@ var longDigest = regexp.MustCompile(`(?:sha\d+:)?([0-9a-f]{7})[0-9a-f]{33,}$`)
 // removes fields from it. Kubernetes records no manager for such a write.
 const Announcer = "keelsonctl-remove"
 
+// UndoAnnotation is on an object with nothing but a name while an undo creates it. Kubernetes would record no manager.
+const UndoAnnotation = "keelson.io/undo"
+
 // UndoName returns the name of the undo of some incidents that begins at a revision.
 func UndoName(ids []int64, revision int64) string {
 	name := fmt.Sprint(ids[0])

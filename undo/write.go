@@ -279,7 +279,7 @@ func declaredPart(o *unstructured.Unstructured) *unstructured.Unstructured {
 	labels, _ := metadata["labels"].(map[string]any)
 	annotations, _ := metadata["annotations"].(map[string]any)
 	annotations = maps.Clone(annotations)
-	for _, name := range append(slices.Clip(requests), corev1.LastAppliedConfigAnnotation) {
+	for _, name := range append(slices.Clip(requests), corev1.LastAppliedConfigAnnotation, UndoAnnotation, SwapAnnotation) {
 		delete(annotations, name)
 	}
 	part.Object["metadata"] = map[string]any{"labels": labels, "annotations": annotations}

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"keelson.io/keelson/ctl/kube"
+	"keelson.io/keelson/registry/object/manifest"
 	"keelson.io/keelson/undo"
 	"keelson.io/keelson/undo/fields"
 )
@@ -22,7 +23,7 @@ import (
 // annotation, the entry starts no controller.
 
 // announcedField exists in no object. kube-apiserver would drop an entry without any field.
-const announcedField = `{"f:metadata":{"f:annotations":{"f:keelson.io/undo":{}}}}`
+const announcedField = `{"f:metadata":{"f:annotations":{"f:` + undo.UndoAnnotation + `":{}}}}`
 
 // withFields returns an entry with the fields of a constant.
 func withFields(entry metav1.ManagedFieldsEntry, constant string) metav1.ManagedFieldsEntry {
@@ -81,4 +82,16 @@ func (a *Applier) announceRemoval(ctx context.Context, r kube.Resource, now, tar
 	}
 	target.SetManagedFields(entries)
 	return now
+}
+
+// isBare says whether an undo is about to create an object for which Kubernetes would record no manager.
+func (a *Applier) isBare(old *unstructured.Unstructured) bool {
+	return a.name != "" && len(old.GetManagedFields()) == 0 && manifest.LeftOut(old) == ""
+}
+
+// annotated returns a copy of a bare object with a field that its manager can own. creator.complete removes the field.
+func annotated(o *unstructured.Unstructured) *unstructured.Unstructured {
+	o = o.DeepCopy()
+	_ = unstructured.SetNestedField(o.Object, "unfinished", "metadata", "annotations", undo.UndoAnnotation) // the path has only maps
+	return o
 }

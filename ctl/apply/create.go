@@ -143,6 +143,10 @@ func (c *creator) createOrGet(ctx context.Context, s *undo.Step, r kube.Resource
 		old = suspended(old)
 		o = suspended(o)
 	}
+	if c.isBare(old) {
+		old = annotated(old)
+		o = annotated(o)
+	}
 	live, err := c.Create(ctx, r, o, c.undeleter())
 	if apierrors.IsInvalid(err) || apierrors.IsForbidden(err) {
 		// Admission and validation come first: an object that exists has used up its quota, or has its address.
@@ -267,7 +271,11 @@ func (c *creator) complete(ctx context.Context, s *undo.Step, r kube.Resource, o
 			}
 		}
 		if managers := oldManagers(old, live, s.RestoresStatus); undo.IsUnfinished(live) {
-			live, err = c.Patch(ctx, r, live, metadata("managedFields", managers), c.undeleter())
+			patch := map[string]any{"managedFields": managers}
+			if live.GetAnnotations()[undo.UndoAnnotation] != "" {
+				patch["annotations"] = map[string]any{undo.UndoAnnotation: nil}
+			}
+			live, err = c.Patch(ctx, r, live, map[string]any{"metadata": patch}, c.undeleter())
 		}
 		return err
 	})

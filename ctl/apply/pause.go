@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -93,4 +94,25 @@ func (a *Applier) Pause(ctx context.Context, plan *undo.Plan) error {
 			return err
 		}
 	}
+}
+
+// restoreStatuses gives the HelmReleases the statuses that fit their restored records.
+func (a *Applier) restoreStatuses(ctx context.Context, plan *undo.Plan) error {
+	if slices.ContainsFunc(plan.Steps, func(s *undo.Step) bool { return s.Result == undo.Failed || s.IsOpen() || IsHalted(s) }) {
+		return nil // the next run does it
+	}
+	for _, p := range plan.Pauses {
+		if p.OldStatus == nil {
+			continue
+		}
+		r, err := a.Resource(ctx, p.Last().Kind())
+		if err == nil {
+			err = a.PatchStatus(ctx, r, p.Now, p.OldStatus, a.reverter())
+		}
+		if err != nil {
+			return fmt.Errorf("can't give %s its old status, so Flux will upgrade the release when it is resumed, "+
+				"which may change a generated password: %w. Fix the cause, and run the command again", p.Where(), err)
+		}
+	}
+	return nil
 }

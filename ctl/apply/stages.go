@@ -62,15 +62,16 @@ type stages struct {
 	stopsAtFailure bool
 }
 
-// Write writes the open steps of a plan, and reads them back. The steps get their own errors. The returned one is that
-// of the swap of disks.
+// Write writes the open steps of a plan, and reads them back. The steps get their own errors. The returned one is of
+// the writes that are no steps.
 func (a *Applier) Write(ctx context.Context, plan *undo.Plan, options WriteOptions) error {
 	s := &stages{Applier: a, WriteOptions: options, plan: plan}
-	if plan.DiskSwap != nil {
-		return a.writeWithSwap(ctx, plan, func() { s.run(ctx) })
+	if plan.DiskSwap == nil {
+		s.run(ctx)
+	} else if err := a.writeWithSwap(ctx, plan, func() { s.run(ctx) }); err != nil {
+		return err
 	}
-	s.run(ctx)
-	return nil
+	return a.restoreStatuses(ctx, plan)
 }
 
 // run writes stage after stage, and reads all back.

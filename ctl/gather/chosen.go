@@ -4,10 +4,13 @@
 package gather
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
@@ -146,14 +149,20 @@ func (s *search) complete(ctx context.Context, ids []int64) (all, chosen []*undo
 	return all, chosen, err
 }
 
-// neighbours returns the incidents of people and tools that are within the Margin of a chosen one.
+// neighbours returns the incidents of people and tools that are within the Margin of a chosen one, from the nearest.
 func neighbours(all, chosen []*undo.Incident) []*undo.Incident {
-	return slices.DeleteFunc(all, func(other *undo.Incident) bool {
-		isNear := slices.ContainsFunc(chosen, func(i *undo.Incident) bool {
-			return other.Began().Sub(i.Ended()) <= Margin && i.Began().Sub(other.Ended()) <= Margin
-		})
-		return !isNear || other.Program() != "" || slices.Contains(chosen, other)
+	distances := map[*undo.Incident]time.Duration{}
+	for _, other := range all {
+		distances[other] = math.MaxInt64
+		for _, i := range chosen {
+			distances[other] = min(distances[other], max(other.Began().Sub(i.Ended()), i.Began().Sub(other.Ended())))
+		}
+	}
+	near := slices.DeleteFunc(all, func(other *undo.Incident) bool {
+		return distances[other] > Margin || other.Program() != "" || other.IsUndo() || slices.Contains(chosen, other)
 	})
+	slices.SortStableFunc(near, func(a, b *undo.Incident) int { return cmp.Compare(distances[a], distances[b]) })
+	return near
 }
 
 // chosenSelections selects the objects of the incidents that the scope covers.

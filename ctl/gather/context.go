@@ -70,7 +70,7 @@ func (s *search) window(selection versions.Selection) versions.Query {
 func (s *search) readUnchanged(ctx context.Context, selection versions.Selection) error {
 	facts, _, err := history.ReadFacts(ctx, s.Source, s.window(selection), func(*versions.Version) error { return nil })
 	s.add(facts)
-	return unlessDenied(err)
+	return ignoreDenial(err)
 }
 
 // recordsOf returns the records that a release has had in the window.
@@ -85,7 +85,7 @@ func (s *search) recordsOf(ctx context.Context, release undo.ID) (records []undo
 		}
 		return nil
 	})
-	return records, unlessDenied(err)
+	return records, ignoreDenial(err)
 }
 
 // selectionsOfKeys returns a selection for each resource of some objects, as far as the user may read them. An ID

@@ -70,6 +70,11 @@ func (p *Input) readStored(ctx context.Context, needs undo.Present) error {
 	if err := p.readAreas(ctx, needs.Areas); err != nil {
 		return err
 	}
+	for _, s := range selectionsOfKeys(p.Reader, needs.HelmReleases) {
+		if _, err := p.readRelated(ctx, p.ownSource(), versions.Query{Selection: s, Since: p.Since}); ignoreDenial(err) != nil {
+			return err
+		}
+	}
 	if _, err := now.readAll(ctx, needs.Objects); err != nil {
 		return err
 	}

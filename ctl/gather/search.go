@@ -105,10 +105,10 @@ func (s *search) selectAll(ctx context.Context) error {
 	})
 	more, err := s.Grouped(ctx, unplaced, "")
 	s.selections = append(s.selections, more...)
-	return unlessDenied(err)
+	return ignoreDenial(err)
 }
 
-func unlessDenied(err error) error {
+func ignoreDenial(err error) error {
 	if errors.Is(err, rpctypes.ErrPermissionDenied) {
 		return nil
 	}

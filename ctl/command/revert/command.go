@@ -173,7 +173,7 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 		}
 	}
 	c.tell(w)
-	var errSwap error
+	var errWrite error
 	switch {
 	case ctx.Err() != nil:
 	case c.kube.DryRun():
@@ -182,7 +182,7 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 	case stops:
 		apply.Halt(w.Open())
 	default:
-		errSwap = w.cluster.Write(ctx, w.Plan, apply.WriteOptions{Title: title, DryRuns: dryRuns, Partial: c.partial})
+		errWrite = w.cluster.Write(ctx, w.Plan, apply.WriteOptions{Title: title, DryRuns: dryRuns, Partial: c.partial})
 		c.applied = true
 		c.tellWhatToSave(w)
 	}
@@ -191,8 +191,8 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 	}
 	c.judge(w)
 	err := report(ctx, c.Env, w.Steps, columns...)
-	if errSwap != nil {
-		return errSwap
+	if errWrite != nil {
+		return errWrite
 	}
 	if slices.ContainsFunc(w.Steps, apply.IsHalted) && err != nil && mustCheck {
 		return fmt.Errorf("%w. Some steps were skipped after the failure. With --partial, these steps run anyway, "+

@@ -183,7 +183,7 @@ func (u *undoer) showOrWrite(ctx context.Context, w *work) error {
 		u.judge(w)
 	}
 	switch {
-	case len(w.Steps) == 0 && w.DiskSwap == nil && u.Output == cli.FormatTable:
+	case !w.HasWork() && u.Output == cli.FormatTable:
 		u.tell(w)
 		u.WarnOfClosedSecrets()
 		say(u.Err, "There is nothing to undo, because the objects of this plan are already as they were.")
@@ -243,7 +243,7 @@ func (u *undoer) tellLimits(w *work) {
 	if len(w.Found.Neighbours) == 0 {
 		return
 	}
-	const few = 5
+	const few = 3
 	lines := []string{"These incidents happened at nearly the same time, and are not undone unless you pass their IDs too:"}
 	for _, i := range w.Found.Neighbours[:min(len(w.Found.Neighbours), few)] {
 		lines = append(lines, "  "+describe(i))
