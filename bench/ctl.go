@@ -36,6 +36,9 @@ func ctlRows(cfg config) (rows []row) {
 			title = fmt.Sprintf("%d CRDs, %s objects: %s", size.crds, thousands(size.objects), title)
 			rows = append(rows, row{"ctl-" + size.name + "-" + name, title, u, remembering, store, after(ageCluster, run)})
 		}
+		add("list", "undo -n shop, which lists the incidents", milliseconds, listTime("-n shop"))
+		add("list-all", "undo -A", milliseconds, listTime("-A"))
+		add("plan", "undo ID, which plans the undo of a namespace's deletion", milliseconds, planTime)
 		add("undelete", "undelete of a namespace, at a round trip of 50 ms", milliseconds, undeleteTime)
 		add("reads", "requests of that undelete", requestCount, undeleteReads)
 		add("bytes", "sent for the undelete of one ConfigMap", bytesSent, undeleteBytes)

@@ -21,6 +21,8 @@ const (
 	objectVersions = 3
 	// shopObjects are deleted with their namespace.
 	shopObjects = 20
+	// incidentGap makes the deletions an incident of their own.
+	incidentGap = 5100 * time.Millisecond
 )
 
 // clusterObjects returns a cluster's Pods and custom resources, which are followed by its CRDs. Every fifth object is a
@@ -127,6 +129,7 @@ func makeMistakes(ctx context.Context, c *client) error {
 		t := types[i%len(types)]
 		deleted = append(deleted, put(t.resource, t.apiVersion, t.kind, document{"name": fmt.Sprint("app", i), "namespace": "shop"}))
 	}
+	errs = append(errs, sleep(ctx, incidentGap))
 	terminating := document{"name": "shop", "deletionTimestamp": time.Now().UTC().Format(time.RFC3339)}
 	deleted = append(deleted, put("namespaces", "v1", "Namespace", terminating))
 	for _, key := range deleted {

@@ -50,7 +50,7 @@ var differenceKinds = []struct {
 	{StuckRelease, "helm", "%s records an unfinished Helm operation, so Helm may reject an upgrade, as it would have at that time. " +
 		"See docs/objects.md#helm"},
 	{ManagedByGitOps, "gitops", "Flux or Argo CD manages a reverted field of %s, and will reset it to the value in Git. " +
-		"Pause that tool first and fix the value in Git (see docs/objects.md#argo-cd-and-flux)"},
+		"If that value is wrong, pause the tool and fix Git (see docs/objects.md#argo-cd-and-flux)"},
 }
 
 // Names returns the kinds as JSON has them.

@@ -1,11 +1,16 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package undo plans how a mistake is undone. undelete, revert and ui share it.
+// Package undo plans how a mistake is undone. The commands undo, undelete, revert and ui share it.
 //
 // Make is a pure function from the objects then, the objects now and a scope to a plan. It reads no store, asks no
 // cluster and has no clock. undelete is a plan that only creates. The caller reads what PastNeeds and PresentNeeds ask
 // for (needs.go), and carries the steps out.
+//
+// FindIncidents is a pure function, too. It groups writes into incidents (incidents.go), by a few facts of each write
+// (write.go and progress.go). incident.go and summary.go describe an incident. The plan for the chosen incidents is a
+// revert in which each object has its own period (chosen.go). Only that plan pauses a deployer (pause.go), or swaps old
+// disks back in (diskswap.go).
 //
 // One graph says what belongs together (graph.go, with templates.go and deployers.go). It decides what comes back with
 // an object (along.go) and in which order (links.go), and shows the deployment tools of a namespace (tools.go).
@@ -42,7 +47,7 @@
 //   - What was declared is as it was, or the plan names it as unmet.
 //   - Each workload has the disks, Secrets and ConfigMaps that it had, or the plan names those as unmet.
 //   - No record of the world changes, and no disk is deleted, unless the user names it.
-//   - Nothing that exists is deleted, except by a prune. No PVC is deleted to change it.
+//   - Nothing that exists is deleted, except by a prune. Only a swap deletes a PVC to change it, and retains its PV.
 //   - Two objects that have followed each other under one name are never mixed.
 //   - A printed command keeps the source, the cluster and the exclusions. A wider one only shows its plan.
 //   - A new Pod finds the Secrets and ConfigMaps that it reads as they should be.

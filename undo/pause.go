@@ -157,7 +157,7 @@ func (p *planner) findPauses() {
 		return
 	}
 	for _, s := range p.plan.Steps {
-		if o := p.Chosen.objects[s.ID()]; o != nil && len(o.by) > 0 {
+		if o := p.Chosen.objects[s.ID()]; o != nil && (len(o.by) > 0 || releaseOfRecord(s.ID()).Name != "") {
 			s.Differences &^= ManagedByGitOps
 		}
 	}

@@ -11,6 +11,9 @@
 //     owners.go, pods.go and deployers.go.
 //  3. readback.go compares each written object with the plan.
 //
+// The undo of an incident may first pause deployers (pause.go), and make room for old disks (diskswap.go). announce.go
+// leaves the traces by which all of its writes count as one incident.
+//
 // What always holds, and what the oracle in test/e2e/undo checks:
 //   - No reference to an absent owner is written, because the garbage collector would delete the object.
 //   - A command can be repeated. It finishes each object that still has the field manager of undelete.

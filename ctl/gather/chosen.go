@@ -117,7 +117,7 @@ func (p *Input) findIn(ctx context.Context, namespace string, ids []int64, floor
 		return nil, err
 	}
 	for _, unknown.id = range ids {
-		if !slices.ContainsFunc(chosen, func(i *undo.Incident) bool { return i.Has(unknown.id) }) {
+		if !hasRevision(chosen, unknown.id) {
 			return nil, unknown
 		}
 	}
@@ -125,23 +125,26 @@ func (p *Input) findIn(ctx context.Context, namespace string, ids []int64, floor
 	return &Found{Incidents: chosen, Lost: lost, Neighbours: neighbours(all, chosen), Newest: s.newest}, nil
 }
 
-// complete widens the window until it has the whole incidents of some revisions. It returns all incidents, and those.
+// complete widens the window until it has the whole incidents of some revisions, and as far as it can quickly, their
+// neighbours. It returns all incidents, and those of the revisions.
 func (s *search) complete(ctx context.Context, ids []int64) (all, chosen []*undo.Incident, err error) {
 	// A deployer's first write is only an ID once the window has what that deployer went on to do.
 	covered := min(slices.Max(ids)+firstStep, s.newest)
 	for isNew := true; isNew && err == nil; {
 		all = s.incidents()
 		chosen = slices.DeleteFunc(slices.Clone(all), func(i *undo.Incident) bool { return !slices.ContainsFunc(ids, i.Has) })
-		lacksID := slices.ContainsFunc(ids, func(id int64) bool {
-			return !slices.ContainsFunc(chosen, func(i *undo.Incident) bool { return i.Has(id) })
-		})
-		mayFindID := lacksID && s.spent < budget
-		mayBeginEarlier := slices.ContainsFunc(chosen, func(i *undo.Incident) bool { return s.mayBeginEarlier(i, Margin) })
+		lacksID := slices.ContainsFunc(ids, func(id int64) bool { return !hasRevision(chosen, id) })
+		wantsLater := lacksID || slices.ContainsFunc(chosen, func(i *undo.Incident) bool { return s.latest.Sub(i.Ended()) <= nextTo })
+		wantsEarlier := lacksID || slices.ContainsFunc(chosen, func(i *undo.Incident) bool { return i.Began().Sub(s.earliest) <= nextTo })
 		switch {
-		case s.until < covered, slices.ContainsFunc(chosen, s.mayEndLater), mayFindID && s.until < s.newest:
-			err = s.grow(ctx, true)
-		case s.since > s.oldest && (mayBeginEarlier || mayFindID):
-			err = s.grow(ctx, false)
+		case s.until < covered, slices.ContainsFunc(chosen, s.mayEndLater):
+			err = s.grow(ctx, forwards, false)
+		case slices.ContainsFunc(chosen, s.mayBeginEarlier):
+			err = s.grow(ctx, backwards, false)
+		case wantsEarlier && s.since > s.oldest && !s.isTired():
+			err = s.grow(ctx, backwards, true)
+		case wantsLater && s.until < s.newest && !s.isTired():
+			err = s.grow(ctx, forwards, true)
 		default:
 			isNew, err = s.readContext(ctx, chosen)
 		}
@@ -149,7 +152,14 @@ func (s *search) complete(ctx context.Context, ids []int64) (all, chosen []*undo
 	return all, chosen, err
 }
 
-// neighbours returns the incidents of people and tools that are within the Margin of a chosen one, from the nearest.
+func hasRevision(incidents []*undo.Incident, revision int64) bool {
+	return slices.ContainsFunc(incidents, func(i *undo.Incident) bool { return i.Has(revision) })
+}
+
+// nextTo is how far apart two incidents may be, and still count as neighbours.
+const nextTo = 15 * time.Second
+
+// neighbours returns the incidents of people and tools that are next to a chosen one, from the nearest.
 func neighbours(all, chosen []*undo.Incident) []*undo.Incident {
 	distances := map[*undo.Incident]time.Duration{}
 	for _, other := range all {
@@ -159,7 +169,7 @@ func neighbours(all, chosen []*undo.Incident) []*undo.Incident {
 		}
 	}
 	near := slices.DeleteFunc(all, func(other *undo.Incident) bool {
-		return distances[other] > Margin || other.Program() != "" || other.IsUndo() || slices.Contains(chosen, other)
+		return distances[other] > nextTo || other.Program() != "" || other.IsUndo() || slices.Contains(chosen, other)
 	})
 	slices.SortStableFunc(near, func(a, b *undo.Incident) int { return cmp.Compare(distances[a], distances[b]) })
 	return near

@@ -12,6 +12,9 @@
 //  3. crowded.go ends the command if it needs a resource that has lost its versions before the others.
 //  4. present.go adds what undo.PresentNeeds asks for (with finder.go, pending.go and closed.go).
 //
+// For the undo of incidents, chosen.go first turns the IDs into the scope and the period. It shares the search for
+// incidents (search.go and context.go) with their list (list.go).
+//
 // confined.go keeps the reads of a namespace's owner inside that namespace. After the plan, hints.go and
 // elsewhere.go name what else the mistake may have deleted.
 package gather

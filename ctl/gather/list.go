@@ -106,34 +106,28 @@ func (l *lister) advance(ctx context.Context, rows []undo.Row) (isDone bool, _ e
 	for _, row := range rows {
 		incidents = append(incidents, row.Incident)
 	}
-	lacksBeginning := func(i *undo.Incident) bool {
-		isEndless := i.Program() != "" && l.spent >= budget // a program may have been writing for days
-		return l.mayBeginEarlier(i, undo.Gap) && !isEndless
-	}
+	early := slices.DeleteFunc(slices.Clone(incidents), func(i *undo.Incident) bool { return !l.mayBeginEarlier(i) })
+	isMistake := func(i *undo.Incident) bool { return i.Program() == "" } // a program may have been writing for days
+	isFull := !l.All && len(rows) == ListLength
+	hasRoom := l.since > max(l.oldest, l.after) && !isFull
+	// Once it has found a mistake, the search does not keep the user waiting, unless they have said how far it should go.
+	mustFill := l.All || l.after > 0 || !slices.ContainsFunc(incidents, isMistake)
 	switch {
 	case slices.ContainsFunc(incidents, l.mayEndLater):
-		return false, l.grow(ctx, true)
-	case l.since > l.oldest && (l.wantsOlder(rows) || slices.ContainsFunc(incidents, lacksBeginning)):
-		return false, l.grow(ctx, false)
+		return false, l.grow(ctx, forwards, false)
+	case slices.ContainsFunc(early, isMistake), hasRoom && mustFill:
+		return false, l.grow(ctx, backwards, false)
+	case (len(early) > 0 || hasRoom) && !l.isTired():
+		return false, l.grow(ctx, backwards, true)
 	}
 	isNew, err := l.readContext(ctx, incidents)
 	return !isNew, err
 }
 
-// wantsOlder says whether the search goes on for further rows. Once it has found the mistake of a person or a tool, it
-// does not keep that person waiting, unless they have said how far back it should go.
-func (l *lister) wantsOlder(rows []undo.Row) bool {
-	hasMistake := slices.ContainsFunc(rows, func(row undo.Row) bool { return row.Program() == "" })
-	isAsked := l.All || l.after > 0
-	isFull := !l.All && len(rows) == ListLength
-	return l.since > l.after && !isFull && (isAsked || !hasMistake || l.spent < budget)
-}
-
 func (l *lister) list(rows []undo.Row) *List {
 	list := &List{}
 	for _, row := range rows {
-		mayBeEarlier := l.since > l.oldest && l.mayBeginEarlier(row.Incident, undo.Gap)
-		list.Rows = append(list.Rows, ListRow{row, l.isLost(row.Incident), mayBeEarlier})
+		list.Rows = append(list.Rows, ListRow{row, l.isLost(row.Incident), l.mayBeginEarlier(row.Incident)})
 	}
 	switch {
 	case l.since <= l.after, !l.All && len(rows) == ListLength:

@@ -29,13 +29,12 @@ import (
 const (
 	// firstStep is the number of revisions by which a window grows at first. The steps grow where the history is quiet.
 	firstStep = 1000
-	// budget is the work after which a list stops looking for older rows, and the most that one step may do at first. A
-	// version counts once, and once more for each weighedBytes of its value.
-	budget       = 15_000
+	// A search stops looking for what it can do without once it has taken both this time and this work. So a slow
+	// machine or network gets the same answer for a small history. A version counts once, and once more for each
+	// weighedBytes of its value.
+	patience     = 800 * time.Millisecond
+	budget       = 3000
 	weighedBytes = 4096
-	// Margin is how long before and after an incident a search looks. It is above undo.Gap, so that the plan can name
-	// the incidents that are next to it.
-	Margin = 15 * time.Second
 )
 
 // search is the state of one.
@@ -58,7 +57,8 @@ type search struct {
 	// asked has the context that was read for the present window.
 	asked map[any]bool
 
-	steps [2]int64 // backwards and forwards
+	steps [2]int64 // by direction
+	began time.Time
 	spent int
 }
 
@@ -66,6 +66,7 @@ type search struct {
 // to which backups extend the history.
 func newSearch(ctx context.Context, r *history.Reader, namespace string, floor int64) (*search, error) {
 	s := &search{Reader: r, namespace: namespace, writes: map[written]*undo.Write{}, asked: map[any]bool{}, steps: [2]int64{firstStep, firstStep}}
+	s.began = time.Now()
 	period, err := s.periodAt(ctx, versions.Newest)
 	if err != nil {
 		return nil, err
@@ -127,13 +128,13 @@ func (s *search) incidents() []*undo.Incident {
 }
 
 // mayBeginEarlier says whether an incident may have writes before the window.
-func (s *search) mayBeginEarlier(i *undo.Incident, margin time.Duration) bool {
-	return i.IsCut() || i.Began().Sub(s.earliest) <= margin
+func (s *search) mayBeginEarlier(i *undo.Incident) bool {
+	return s.since > s.oldest && (i.IsCut() || i.Began().Sub(s.earliest) <= undo.Gap)
 }
 
 // mayEndLater says whether an incident may have writes after the window.
 func (s *search) mayEndLater(i *undo.Incident) bool {
-	return s.until < s.newest && (i.MayContinue() || s.latest.Sub(i.Ended()) <= Margin)
+	return s.until < s.newest && (i.MayContinue() || s.latest.Sub(i.Ended()) <= undo.Gap)
 }
 
 // isLost says whether the history may lack the beginning of an incident.
@@ -145,26 +146,39 @@ func (s *search) isLost(i *undo.Incident) bool {
 // errDense ends the read of a step that has far more writes than the steps before it.
 var errDense = errors.New("the step has too many writes")
 
-// grow widens the window by one step. If that step is too dense, grow only makes the next one smaller.
-func (s *search) grow(ctx context.Context, forwards bool) error {
-	step := &s.steps[0]
+// isTired says whether the search should only read what it can't do without.
+func (s *search) isTired() bool { return s.spent >= budget && time.Since(s.began) >= patience }
+
+// direction is one in which a window grows.
+type direction int
+
+const (
+	backwards direction = iota
+	forwards
+)
+
+// grow widens the window by one step. If that step is too dense, grow only makes the next one smaller. A step that is
+// optional also ends when the search is tired.
+func (s *search) grow(ctx context.Context, to direction, isOptional bool) error {
+	step := &s.steps[to]
 	since := max(s.since-*step, s.oldest)
 	until := s.since
-	if forwards {
-		step = &s.steps[1]
+	if to == forwards {
 		since = s.until
 		until = min(s.until+*step, s.newest)
 	}
-	spent := s.spent
-	allowed := max(budget, spent)
-	err := s.read(ctx, since, until, func() bool { return s.spent-spent > allowed && until-since > firstStep })
+	before := s.spent
+	allowed := max(budget, before)
+	err := s.read(ctx, since, until, func() bool {
+		return (s.spent-before > allowed && until-since > firstStep) || (isOptional && s.isTired())
+	})
 	switch {
 	case errors.Is(err, errDense):
 		*step = max((until-since)/8, firstStep)
 		return nil
-	case s.spent-spent < allowed/8:
-		*step *= 4
-	case s.spent-spent < allowed/2:
+	case s.spent-before < allowed/16:
+		*step *= 8
+	case s.spent-before < allowed/2:
 		*step *= 2
 	}
 	return err

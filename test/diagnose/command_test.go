@@ -8,15 +8,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"os"
 	"os/exec"
 	"strings"
-	"sync"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"keelson.io/keelson/test/harness"
 )
@@ -58,57 +53,16 @@ func decode[T any](t *testing.T, text string) (value T) {
 
 // terminal is a real one, with a command on it.
 type terminal struct {
-	t      *testing.T
-	master *os.File
-	cmd    *exec.Cmd
-
-	mu   sync.Mutex
-	text string // everything that was written
+	*harness.Terminal
+	t   *testing.T
+	cmd *exec.Cmd
 }
 
 // openTerminal starts keelsonctl on a new terminal of 80 columns and 24 lines.
 func openTerminal(t *testing.T, args ...string) *terminal {
 	t.Helper()
-	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Skipf("no terminal: %v", err)
-	}
-	t.Cleanup(func() { master.Close() })
-	fd := int(master.Fd())
-	number, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
-	if err == nil {
-		err = unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0)
-	}
-	if err == nil {
-		err = unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: 24, Col: 80})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	slave, err := os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer slave.Close()
-	x := &terminal{t: t, master: master, cmd: command(t, args...)}
-	x.cmd.Stdin, x.cmd.Stdout, x.cmd.Stderr = slave, slave, slave
-	if err := x.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go x.read()
-	return x
-}
-
-func (x *terminal) read() {
-	for part := make([]byte, 4096); ; {
-		n, err := x.master.Read(part)
-		x.mu.Lock()
-		x.text += string(part[:n])
-		x.mu.Unlock()
-		if err != nil {
-			return // the command has ended
-		}
-	}
+	cmd := command(t, args...)
+	return &terminal{harness.StartOnTerminal(t, cmd, 80), t, cmd}
 }
 
 // await waits until the screen, as it was drawn last, has a text or, if present is false, lacks it.
@@ -116,9 +70,7 @@ func (x *terminal) await(text string, present bool) {
 	x.t.Helper()
 	const toStart = "\x1b[H"
 	for deadline := time.Now().Add(timeout); ; time.Sleep(20 * time.Millisecond) {
-		x.mu.Lock()
-		all := x.text
-		x.mu.Unlock()
+		all := x.Text()
 		// The last frame may not be complete yet.
 		if frames := strings.Split(all, toStart); len(frames) > 2 && strings.Contains(frames[len(frames)-2], text) == present {
 			return
@@ -132,7 +84,7 @@ func (x *terminal) await(text string, present bool) {
 // press sends a key.
 func (x *terminal) press(key string) {
 	x.t.Helper()
-	if _, err := x.master.WriteString(key); err != nil {
+	if _, err := x.Keyboard.WriteString(key); err != nil {
 		x.t.Fatal(err)
 	}
 }

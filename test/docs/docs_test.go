@@ -60,7 +60,7 @@ var onRealNodes = map[string][]string{
 // onRealKubernetes are the headings whose commands need kube-apiserver. TestUndoManual in test/e2e runs them.
 var onRealKubernetes = map[string][]string{
 	"docs/objects.md": {
-		"Restore deleted objects", "Restore everything that was deleted since a point in time", "Revert changed objects",
+		"Undo an incident", "Restore deleted objects", "Restore everything that was deleted since a point in time", "Revert changed objects",
 	},
 }
 

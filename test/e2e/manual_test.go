@@ -10,8 +10,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"keelson.io/keelson/test/internal/guide"
+	"keelson.io/keelson/undo"
 )
 
 // TestUndoManual runs the commands of docs/objects.md and docs/serve.md that need Kubernetes, and compares their output
@@ -31,10 +33,29 @@ func TestUndoManual(t *testing.T) {
 	o.kubectl("rollout status deploy/web -n shop")
 
 	objects := guide.Read(t, "docs/objects.md")
+	undoByManual(o, objects)
 	undeleteByManual(o, objects)
 	undeleteSinceByManual(o, objects)
 	revertByManual(o, objects)
 	serveByManual(o, guide.Read(t, "docs/serve.md"))
+}
+
+func undoByManual(o operator, page *guide.Page) {
+	const heading = "Undo an incident"
+	steps, outputs := stepsUnder(o, page, heading, 3), page.Files(o.T, heading)
+	for _, mistake := range []string{"scale deploy/web -n shop --replicas=1", "delete svc/web cm/settings -n shop"} {
+		<-time.After(undo.Gap + time.Second) // so that each mistake is an incident of its own
+		o.kubectl(mistake)
+	}
+
+	list := o.runStep(steps[0])
+	o.wantOutput(list, outputs[0])
+	ids := regexp.MustCompile(`(?m)^\d+`).FindAllString(list, 2)
+	o.wantOutput(o.runStep(steps[1], "90412", ids[0], "90375", ids[1]), outputs[1])
+	o.has("deploy/web -n shop", "{.spec.replicas}", "1")
+	o.runStep(steps[2], "90412", ids[0], "90375", ids[1])
+	o.kubectl("rollout status deploy/web -n shop")
+	wantShop(o)
 }
 
 func undeleteByManual(o operator, page *guide.Page) {

@@ -52,7 +52,9 @@ func (c *command) printDifferences(ctx context.Context, w *work) error {
 }
 
 func (c *command) printDifference(s *undo.Step) (err error) {
-	if c.Output != cli.FormatTable {
+	// The whole manifests of an incident would push the rest of its plan off the screen.
+	isWhole := s.Action != undo.Revert && len(c.ids) > 0
+	if c.Output != cli.FormatTable || isWhole {
 		return nil
 	}
 	var both [2]*unstructured.Unstructured

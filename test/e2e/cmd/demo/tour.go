@@ -124,14 +124,14 @@ Delete the application's namespace:
 
     kubectl delete namespace demo-shop
 
-See what was deleted. This command prints the URL of a web UI, and runs until you press Ctrl-C:
+List what has happened, and undo it. Press Enter to choose the deletion, and answer y:
+
+    kubectl keelson undo -n demo-shop
+    kubectl rollout status deployment/web -n demo-shop
+
+See the same in your browser. This command prints the URL of a web UI, and runs until you press Ctrl-C:
 
     kubectl keelson ui
-
-Restore the namespace with its objects:
-
-    kubectl keelson undelete ns/demo-shop --apply
-    kubectl rollout status deployment/web -n demo-shop
 `
 	farewell = `
 Ctrl-C in this terminal stops the cluster. Its data is kept for the next start.

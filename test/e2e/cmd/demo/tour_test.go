@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -19,6 +20,7 @@ import (
 
 	"keelson.io/keelson/test/harness"
 	"keelson.io/keelson/test/internal/guide"
+	"keelson.io/keelson/undo"
 )
 
 // The limits end a test that hangs. "make demo" may have to compile Kubernetes.
@@ -72,14 +74,19 @@ func follow(t *testing.T, tour []string) map[string]string {
 	const secretData = "kubectl get secret database -n demo-shop -o jsonpath={.data.password}"
 	before := runInTerminal(t, setup, secretData)
 
+	<-time.After(undo.Gap + time.Second) // a person reads the tour, so the deletion is no part of the deployment
+
 	outputs := map[string]string{}
 	for _, command := range tour[1:] {
-		if command == "kubectl keelson ui" {
+		switch {
+		case command == "kubectl keelson ui":
 			checkUI(t, setup, command)
 			outputs[command] = ""
-			continue
+		case strings.HasPrefix(command, "kubectl keelson undo"):
+			outputs[command] = undoNewest(t, setup, command)
+		default:
+			outputs[command] = runInTerminal(t, setup, command)
 		}
-		outputs[command] = runInTerminal(t, setup, command)
 	}
 	if _, ok := outputs["kubectl keelson ui"]; !ok {
 		t.Errorf("the tour does not show the web UI: %q", tour)
@@ -88,6 +95,21 @@ func follow(t *testing.T, tour []string) map[string]string {
 		t.Errorf("the Secret had %q before the tour, and has %q after it", before, after)
 	}
 	return outputs
+}
+
+// undoNewest answers the questions of undo as the tour says.
+func undoNewest(t *testing.T, setup, command string) string {
+	t.Helper()
+	cmd := terminal(limited(t, commandLimit), setup, command)
+	screen := harness.StartOnTerminal(t, cmd, 120)
+	screen.Answer("Undo which? [1]", "")
+	screen.Answer("Apply? [y/N]", "y")
+	output := screen.Rest()
+	t.Logf("$ %s\n%s", command, output)
+	if err := cmd.Wait(); err != nil {
+		t.Fatalf("%s: %v", command, err)
+	}
+	return output
 }
 
 // checkUI expects the web UI to list the deleted Deployment.
@@ -120,10 +142,13 @@ func checkUI(t *testing.T, setup, command string) {
 }
 
 // checkExample expects each command of the README's example in the tour, and each line below a command in that
-// command's output. The width of a table's columns does not count.
+// command's output. Numbers and the widths of a table's columns do not count.
 func checkExample(t *testing.T, example string, outputs map[string]string) {
 	t.Helper()
-	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	numbers := regexp.MustCompile(`\d+`)
+	words := func(text string) string {
+		return strings.Join(strings.Fields(numbers.ReplaceAllString(text, "0")), " ")
+	}
 	var command string
 	for line := range strings.Lines(example) {
 		line = words(line)
