@@ -158,11 +158,15 @@ func (p *planner) decideCreation(d *deletion) {
 // choices returns the version of the point in time, and the last one before the deletion. They are equal if there is no
 // such point. They are also for a program's record, which comes back as it was last because the world has moved on.
 func (p *planner) choices(d *deletion) (then, last choice) {
-	last = d.lastChoice()
+	began := d.began
+	if p.Chosen != nil && d.Is(Secrets, ConfigMaps) { // a key that was renewed while its namespace was ending is in use
+		began = d.start().Revision
+	}
+	last = d.before(began)
 	if !p.existedThen(d) {
 		return last, last
 	}
-	then = d.before(min(d.began, d.Then+1))
+	then = d.before(min(began, d.Then+1))
 	if p.isProgramsRecord(d.KeyHistory, last.known) && p.isProgramsRecord(d.KeyHistory, cmp.Or(then.known, last.known)) {
 		return last, last
 	}

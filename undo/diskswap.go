@@ -72,8 +72,8 @@ type SwappedClaim struct {
 	fault string
 }
 
-// planDiskSwap returns the swap, or nil if there is nothing to swap. It also returns the objects as the swap leaves them
-// for the other steps, which is without the new PVCs.
+// planDiskSwap returns the swap, or nil if there is nothing to swap. It also returns the objects as the swap leaves
+// them for the other steps, which is without the new PVCs.
 func planDiskSwap(objects *Objects, scope Scope) (*DiskSwap, *Objects) {
 	if scope.Chosen == nil {
 		return nil, objects

@@ -162,7 +162,8 @@ func (f *finder) add(w timedWrite) {
 type placement struct {
 	timedWrite
 	incident *Incident // nil for a routine write
-	// isConsequence says that Kubernetes has made the write because of an earlier one, and isReaction that a program has.
+	// isConsequence says that Kubernetes has made the write because of an earlier one. isReaction says that a
+	// program has.
 	isConsequence, isReaction bool
 	// by is the deployer that has made the write, if one has.
 	by ID
@@ -350,7 +351,7 @@ func (id ID) place() string {
 	return id.Namespace
 }
 
-// program returns the unknown program that has made a write, or whose object the write deletes. It is empty for all
+// program returns the unknown program that has made a write, or whose object or field the write removes. It is empty for all
 // other writes.
 func (w *Write) program() string {
 	if w.isOfProgram {
@@ -367,7 +368,7 @@ func (w *Write) ownFits() (all []fit) {
 	switch {
 	case w.manager != "":
 		return []fit{{manager: w.manager}}
-	case !w.deletes():
+	case !w.deletes() && !w.isOfProgram:
 		return nil
 	case !w.isOfProgram:
 		all = append(all, fit{deletion: anybody})

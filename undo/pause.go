@@ -272,6 +272,9 @@ func (p *Pause) Manages() string {
 		namespace, _ := entry["namespace"].(string)
 		namespaces = append(namespaces, namespace)
 	}
+	if len(namespaces) == 0 {
+		return "no objects at present"
+	}
 	count := countOf(len(namespaces), "object")
 	slices.Sort(namespaces)
 	if namespaces = slices.DeleteFunc(slices.Compact(namespaces), func(name string) bool { return name == "" }); len(namespaces) == 0 {

@@ -147,7 +147,7 @@ func shortRevision(revision string) string { return longDigest.ReplaceAllString(
 
 var longDigest = regexp.MustCompile(`(?:sha\d+:)?([0-9a-f]{7})[0-9a-f]{33,}$`)
 
-// The field managers of one undo have its name after a colon, so that its writes are one incident however long it takes.
+// The field managers of an undo have its name after a colon, so that its writes are one incident however long it takes.
 
 // Announcer is the field manager that an undo leaves on an object just before it deletes that object, or only
 // removes fields from it. Kubernetes records no manager for such a write.

@@ -28,6 +28,7 @@ import (
 //	del OBJECT...                 removes objects
 //	forget OBJECT                 loses the content of its older versions, as a compaction does for Secrets
 //	wait DURATION                 lets time pass
+//	chosen                        the next write names an incident that is undone
 //	point, until                  the point in time and the end of the incident are here
 //
 // An OBJECT is TYPE/NAME, in the namespace shop unless it ends in @NAMESPACE. A WORD is by=MANAGER for the writer,
@@ -40,6 +41,9 @@ type scenario struct {
 	revision    int64
 	then, until int64
 	waited      time.Duration
+	// writers has the manager of each revision, and chosen the revisions that follow the word "chosen".
+	writers map[int64]string
+	chosen  []int64
 }
 
 // scenarioTypes has the resource, the API version and the kind of each TYPE.
@@ -95,8 +99,10 @@ func keyOf(object string) registry.Key {
 	return k
 }
 
-func objectsOf(lines ...string) *Objects {
-	s := &scenario{histories: map[string]*KeyHistory{}, now: map[string]*unstructured.Unstructured{}, revision: 1}
+func objectsOf(lines ...string) *Objects { return play(lines).objects() }
+
+func play(lines []string) *scenario {
+	s := &scenario{histories: map[string]*KeyHistory{}, now: map[string]*unstructured.Unstructured{}, revision: 1, writers: map[int64]string{}}
 	for _, line := range lines {
 		line, fields, hasFields := strings.Cut(line, " {")
 		words := strings.Fields(line)
@@ -105,6 +111,8 @@ func objectsOf(lines ...string) *Objects {
 			s.then = s.revision
 		case "until":
 			s.until = s.revision
+		case "chosen":
+			s.chosen = append(s.chosen, s.revision+1)
 		case "wait":
 			s.waited += must(time.ParseDuration(words[1]))
 		case "put":
@@ -129,6 +137,10 @@ func objectsOf(lines ...string) *Objects {
 			panic(line)
 		}
 	}
+	return s
+}
+
+func (s *scenario) objects() *Objects {
 	for _, h := range s.histories {
 		h.Then = s.then
 		h.Until = s.until
@@ -176,6 +188,7 @@ func (s *scenario) put(object string, words []string, fields string) {
 	merge(o.Object, changed)
 	takeFields(o, writer, changed)
 	s.write(object)
+	s.writers[s.revision] = writer.Manager
 }
 
 func merge(target, changed map[string]any) {
@@ -268,6 +281,14 @@ func scopeOf(line string, scenario []string) Scope {
 			scope.Prunes = true
 		case "--confined": // no flag of a command
 			scope.IsConfined = true
+		case "--pause":
+			scope.Pauses = true
+		case "--without-pause":
+			scope.WithoutPause = true
+		case "--swap-disks":
+			scope.SwapsDisks = true
+		case "--assume-stopped":
+			scope.AssumesStopped = true
 		case "--force":
 			scope.Force = true
 		default:

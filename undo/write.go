@@ -66,7 +66,7 @@ type Write struct {
 	// manager is empty if none is known. suspects are then the managers that the object has had.
 	manager  string
 	suspects []string
-	// isOfProgram says that a deleted object is one of those that programs create and delete all the time.
+	// isOfProgram says that a deleted object or a removed field is a program's, which has probably made the write.
 	isOfProgram bool
 
 	uid types.UID
@@ -243,6 +243,27 @@ func (w *Write) describeChange(s *Stored, o *metav1.PartialObjectMetadata) {
 		return
 	}
 	w.describeFields(before, after)
+	if w.manager == "" {
+		w.describeRemoval(s.Before.Metadata())
+	}
+}
+
+// describeRemoval narrows the suspects of a write without a manager. Programs and the control plane remove their own
+// fields all the time, such as the taints of a Node. Admission has set a taint that nobody owns.
+func (w *Write) describeRemoval(before *metav1.PartialObjectMetadata) {
+	managed := &unstructured.Unstructured{}
+	managed.SetManagedFields(before.ManagedFields)
+	owner := manifest.Owner(managed, w.suspects, w.fields)
+	isScale := slices.Equal(w.fields, []string{specReplicas.String()})
+	switch {
+	case isScale:
+	case owner == "":
+		w.isRoutine = w.Resource == "nodes"
+	default:
+		w.suspects = []string{owner}
+		w.isRoutine = nature.IsControlPlane(owner)
+		w.isOfProgram = isProgram(owner)
+	}
 }
 
 // isByController says whether the control plane has made a write, or the controller of its object.

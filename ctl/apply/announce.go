@@ -6,6 +6,7 @@ package apply
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 
@@ -92,6 +93,8 @@ func (a *Applier) isBare(old *unstructured.Unstructured) bool {
 // annotated returns a copy of a bare object with a field that its manager can own. creator.complete removes the field.
 func annotated(o *unstructured.Unstructured) *unstructured.Unstructured {
 	o = o.DeepCopy()
-	_ = unstructured.SetNestedField(o.Object, "unfinished", "metadata", "annotations", undo.UndoAnnotation) // the path has only maps
+	annotations := map[string]string{undo.UndoAnnotation: "unfinished"}
+	maps.Copy(annotations, o.GetAnnotations())
+	o.SetAnnotations(annotations)
 	return o
 }

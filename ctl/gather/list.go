@@ -110,7 +110,7 @@ func (l *lister) advance(ctx context.Context, rows []undo.Row) (isDone bool, _ e
 	isMistake := func(i *undo.Incident) bool { return i.Program() == "" } // a program may have been writing for days
 	isFull := !l.All && len(rows) == ListLength
 	hasRoom := l.since > max(l.oldest, l.after) && !isFull
-	// Once it has found a mistake, the search does not keep the user waiting, unless they have said how far it should go.
+	// With a mistake in hand, the search does not keep the user waiting, unless they have said how far it should go.
 	mustFill := l.All || l.after > 0 || !slices.ContainsFunc(incidents, isMistake)
 	switch {
 	case slices.ContainsFunc(incidents, l.mayEndLater):

@@ -37,8 +37,9 @@ type command struct {
 	waited   bool
 	applied  bool // the plan was written
 	told     map[string]bool
-	// ids name the incidents of undo, and beforeWrite is what that command does between the dry run and the first write.
-	ids         []int64
+	// ids name the incidents of undo.
+	ids []int64
+	// beforeWrite is what undo does between the dry run and the first write.
 	beforeWrite func(context.Context, *work) error
 	// contextNamespace is set if the user has passed neither -n nor -A to a command for the whole cluster.
 	contextNamespace string

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -42,13 +43,14 @@ func (u *undoer) list(ctx context.Context) ([]gather.ListRow, error) {
 	u.WarnOfClosed(u.Namespace)
 	u.WarnOfClosedSecrets()
 	all := []listed{}
-	table := cli.Table{Header: u.columns("", "ID", "WHEN", "NAMESPACE", "BY", "WHAT")}
+	table := cli.Table{Header: u.shown([]string{"", "ID", "WHEN", "NAMESPACE", "BY", "WHAT"})}
 	for k, row := range list.Rows {
 		all = append(all, listed{
 			ID: row.ID(), LastRevision: row.LastRevision(), Time: row.Began(), By: row.By(), Summary: row.Summary(), Namespaces: row.Namespaces(),
 			Objects: row.Objects(), GoingOn: row.IsGoingOn, BeginningLost: row.IsLost, Older: row.Older,
 		})
-		table.Rows = append(table.Rows, u.columns(fmt.Sprint(k+1), fmt.Sprint(row.ID()), ago(row.Began()), namespacesOf(row.Incident), cmp.Or(row.By(), "-"), whatOf(row)))
+		cells := []string{fmt.Sprint(k + 1), fmt.Sprint(row.ID()), ago(row.Began()), namespacesOf(row.Incident), cmp.Or(row.By(), "-"), whatOf(row)}
+		table.Rows = append(table.Rows, u.shown(cells))
 	}
 	if len(all) > 0 || u.Output != cli.FormatTable {
 		if err := u.PrintWithin(all, table); err != nil {
@@ -74,16 +76,17 @@ func (u *undoer) findIncidents(ctx context.Context) (_ *gather.List, err error) 
 	return gather.ListIncidents(ctx, u.Reader, options)
 }
 
-// columns returns the cells of a row. Only a dialog needs the number, and only a list of all namespaces their names.
-func (u *undoer) columns(number, id, when, namespaces, by, what string) (cells []string) {
-	if u.dialog != nil {
-		cells = append(cells, number)
+// shown removes the cells that a list does not need. Only a dialog needs the number of a row, and only a list of all
+// namespaces needs their names.
+func (u *undoer) shown(cells []string) []string {
+	const number, namespaces = 0, 3
+	if u.Namespace != "" {
+		cells = slices.Delete(cells, namespaces, namespaces+1)
 	}
-	cells = append(cells, id, when)
-	if u.Namespace == "" {
-		cells = append(cells, namespaces)
+	if u.dialog == nil {
+		cells = slices.Delete(cells, number, number+1)
 	}
-	return append(cells, by, what)
+	return cells
 }
 
 func ago(t time.Time) string {

@@ -147,7 +147,8 @@ func (u *undoer) run(ctx context.Context) error {
 		return u.choose(ctx, rows)
 	}
 	if u.isUnplaced && u.From.Kind != source.Service {
-		defer func(namespace string) { u.Namespace = namespace }(u.Namespace) // the command may begin again, with the history service
+		// The command may begin again, with the history service.
+		defer func(namespace string) { u.Namespace = namespace }(u.Namespace)
 		u.Namespace = ""
 	}
 	w, err := u.makePlan(ctx, nil, gather.Point{Flag: "since"}, undo.Scope{
