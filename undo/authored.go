@@ -49,6 +49,7 @@ func content(o, like *unstructured.Unstructured) *unstructured.Unstructured {
 	a.SetOwnerReferences(refs)
 	alignInnerReferences(a, like)
 	dropOrder(a)
+	unstructured.RemoveNestedField(a.Object, "metadata", "annotations", UndoAnnotation)
 	metadata, _ := a.Object["metadata"].(map[string]any)
 	maps.DeleteFunc(metadata, func(_ string, value any) bool { return isEmpty(value) }) // kube-apiserver stores none
 	switch o.GroupVersionKind().GroupKind() {

@@ -305,11 +305,11 @@ func (w *Write) deployerOf(resource string) ID {
 
 // workOf is the fourth rule. A HelmRelease works through its records.
 func (f *finder) workOf(w *Write) (*Incident, ID) {
-	for id, incident := range f.work {
-		state := f.deployers[id]
-		isOwnRecord := w.record != nil && state.release == w.record.release
-		if isOwnRecord && (w.deletes() || isHelm(w.manager)) {
-			return incident, id
+	if w.record != nil && (w.deletes() || isHelm(w.manager)) {
+		for id, incident := range f.work {
+			if f.deployers[id].release == w.record.release {
+				return incident, id
+			}
 		}
 	}
 	for _, id := range w.marks.Value().list() {
@@ -528,7 +528,12 @@ func (f *finder) noteUnfinished() {
 		incident.IsGoingOn = incident.IsGoingOn || f.deployers[id].isRunning
 		incident.mayResume = true
 	}
-	for _, incident := range f.commits {
-		incident.mayResume = true
+	for _, state := range f.deployers {
+		if state == nil {
+			continue
+		}
+		if newest := f.commits[state.commit.source]; newest != nil && newest.commit != state.commit {
+			newest.mayResume = true // this deployer has yet to attempt that revision
+		}
 	}
 }

@@ -120,6 +120,8 @@ func NewWrite(s *Stored) *Write {
 	}
 	if len(s.Managers) > 0 {
 		w.manager = s.Managers[0]
+	} else if w.record != nil && s.After.Metadata() == nil {
+		w.manager = "helm" // nobody else writes a record
 	}
 	switch {
 	case s.Removes, o.DeletionTimestamp != nil:

@@ -197,7 +197,7 @@ func (a *Applier) checkStopped(ctx context.Context, swap *undo.DiskSwap) error {
 		}
 		for _, pod := range pods[namespace] {
 			if undo.Holds(&pod, c.ID()) {
-				return fmt.Errorf("the Pod %s still uses %s after %v", pod.GetName(), c.Where(), a.wait)
+				return fmt.Errorf("the Pod %s still uses %s after %v. If it stops slowly, pass a longer --wait", pod.GetName(), c.Where(), a.wait)
 			}
 		}
 	}

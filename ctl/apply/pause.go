@@ -88,7 +88,8 @@ func (a *Applier) Pause(ctx context.Context, plan *undo.Plan) error {
 			return nil
 		case running != "" && time.Now().After(deadline.Add(settleTime)):
 			return fmt.Errorf("nothing is undone yet, because %s is paused, but is still in the middle of a run that would overwrite the undo. "+
-				"Run the command again when that run has ended, or pass a longer --wait", running)
+				"Run the command again when that run has ended, or pass a longer --wait. "+
+				"If its controller is not running, pass --without-pause instead of --pause", running)
 		}
 		if err := pause(ctx, pollEvery); err != nil {
 			return err

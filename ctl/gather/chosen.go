@@ -8,12 +8,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"keelson.io/keelson/ctl/history"
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/undo"
 )
@@ -26,6 +28,8 @@ type Found struct {
 	Incidents, Lost []*undo.Incident
 	// Neighbours are the other incidents that are next to them in time.
 	Neighbours []*undo.Incident
+	// short has the resources that have lost their writes from the time of the incidents.
+	short history.Short
 	// Newest is the source's last revision.
 	Newest int64
 }
@@ -36,7 +40,7 @@ var errTooOld = errors.New("the history does not go back that far")
 // findChosen finds the incidents, and sets the period and the scope from them.
 func (p *Input) findChosen(ctx context.Context, ids []int64, backups *fallback) (err error) {
 	p.Found, err = p.findIncidents(ctx, ids, 0)
-	if errors.Is(err, errTooOld) || (err == nil && len(p.Found.Lost) > 0) {
+	if errors.Is(err, errTooOld) || (err == nil && len(p.Found.Lost)+len(p.Found.short) > 0) {
 		if floor := backups.firstWrite(ctx); floor > 0 {
 			backups.extendSource(versions.Moment{Revision: max(slices.Min(ids)-1, floor)}, true)
 			p.Found, err = p.findIncidents(ctx, ids, floor)
@@ -47,6 +51,7 @@ func (p *Input) findChosen(ctx context.Context, ids []int64, backups *fallback) 
 	} else if err != nil {
 		return err
 	}
+	maps.Copy(p.Short, p.Found.short) // the incidents may have had such writes
 	p.Scope.Chosen = undo.Choose(ids, p.Found.Incidents)
 	p.Scope.HasPoint = true
 	p.Since = versions.Moment{Revision: p.Scope.Chosen.Since}
@@ -122,7 +127,11 @@ func (p *Input) findIn(ctx context.Context, namespace string, ids []int64, floor
 		}
 	}
 	lost := slices.DeleteFunc(slices.Clone(chosen), func(i *undo.Incident) bool { return !s.isLost(i) })
-	return &Found{Incidents: chosen, Lost: lost, Neighbours: neighbours(all, chosen), Newest: s.newest}, nil
+	// The plan itself asks for the dependents of what was deleted, and few incidents write such objects directly.
+	maps.DeleteFunc(s.short, func(resource string, period versions.Period) bool {
+		return period.Named < chosen[0].ID() || slices.Contains(recreated, resource)
+	})
+	return &Found{Incidents: chosen, Lost: lost, Neighbours: neighbours(all, chosen), short: s.short, Newest: s.newest}, nil
 }
 
 // complete widens the window until it has the whole incidents of some revisions, and as far as it can quickly, their

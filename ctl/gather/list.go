@@ -126,6 +126,7 @@ func (l *lister) advance(ctx context.Context, rows []undo.Row) (isDone bool, _ e
 
 func (l *lister) list(rows []undo.Row) *List {
 	list := &List{}
+	l.WarnOfShort(l.short)
 	for _, row := range rows {
 		list.Rows = append(list.Rows, ListRow{row, l.isLost(row.Incident), l.mayBeginEarlier(row.Incident)})
 	}

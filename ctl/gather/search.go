@@ -54,6 +54,8 @@ type search struct {
 	writes     map[written]*undo.Write
 	// lacksTimes says that a write has had no time, so that Leases are read, too.
 	lacksTimes bool
+	// short has the resources whose histories begin inside the window.
+	short history.Short
 	// asked has the context that was read for the present window.
 	asked map[any]bool
 
@@ -66,6 +68,7 @@ type search struct {
 // to which backups extend the history.
 func newSearch(ctx context.Context, r *history.Reader, namespace string, floor int64) (*search, error) {
 	s := &search{Reader: r, namespace: namespace, writes: map[written]*undo.Write{}, asked: map[any]bool{}, steps: [2]int64{firstStep, firstStep}}
+	s.short = history.Short{}
 	s.began = time.Now()
 	period, err := s.periodAt(ctx, versions.Newest)
 	if err != nil {
@@ -206,7 +209,9 @@ func (s *search) read(ctx context.Context, since, until int64, isDense func() bo
 		if err != nil {
 			return err
 		}
-		s.WarnOfCrowded(history.ByName(period))
+		if selection.Resource != nil && period.Named > max(since, s.oldest) {
+			s.short[resourceOf(selection)] = history.ByName(period)
+		}
 		all = append(all, facts...)
 	}
 	if hadTimes && s.lacksTimes {

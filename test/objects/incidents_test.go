@@ -103,6 +103,52 @@ func TestLostBeginning(t *testing.T) {
 	m.says(fmt.Sprint("undo --partial ", id), "configmaps/second created")
 }
 
+// An incident may have written objects of a resource that has lost its versions since.
+func TestIncidentBesideCrowdedResource(t *testing.T) {
+	t.Parallel()
+	m := startMistakes(t, smallHistory)
+	m.namespace("")
+	m.object("Secret", "token", "", "a: MQ==")
+	m.object("ConfigMap", "settings", "", "a: b")
+	awaitGap()
+	m.object("Secret", "token", "", "a: Mg==")
+	id := m.revision()
+	m.object("ConfigMap", "settings", "", "a: c")
+	m.overflow("/registry/configmaps/other/noisy")
+
+	m.says("undo -n attic", "secrets/token: changed data.a", "warning: the history of configmaps only begins")
+	m.refuses(fmt.Sprint("undo -n attic ", id), "To undo everything else, pass --exclude configmaps")
+	m.says(fmt.Sprint("undo -n attic --exclude configmaps ", id), "secrets/token reverted")
+}
+
+func TestIncidentFromTheWALArchive(t *testing.T) {
+	t.Parallel()
+	backups := t.TempDir()
+	m := startMistakes(t, "--history-retention=0", "--snapshot-schedule=@daily", "--snapshot-dir="+backups, "--snapshot-log-interval=1s")
+	m.namespace("")
+	m.put("/registry/namespaces/kube-system", "kube-apiserver", "{apiVersion: v1, kind: Namespace, metadata: {name: kube-system}}")
+	first := m.object("ConfigMap", "first", "", "")
+	second := m.object("ConfigMap", "second", "", "")
+	awaitGap()
+	m.object("ConfigMap", "separator", "", "") // the first snapshot may have all earlier writes
+	awaitGap()
+	m.remove(first)
+	id := m.revision()
+	m.remove(second)
+	m.compact()
+
+	line := fmt.Sprintf("undo -n attic %d --fallback %s %s", id, backups, m.endpoint)
+	for deadline := time.Now().Add(time.Minute); ; <-time.After(time.Second) { // until the archive has the deletions
+		out, errs, code := run(t, strings.Fields(line)...)
+		if code == 0 && strings.Contains(plain(out+errs), "configmaps/second created") {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("keelsonctl %s: exit code %d\n%s%s", line, code, out, errs)
+		}
+	}
+}
+
 func TestWrongIDs(t *testing.T) {
 	t.Parallel()
 	m := startMistakes(t)

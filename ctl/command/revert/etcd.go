@@ -50,6 +50,9 @@ func (c *command) forSnapshotAlone(args []string, gap *etcdwal.GapError) string 
 	} else if len(args) == 0 {
 		words = append(words, "--since", at)
 	}
+	if len(c.ids) > 0 { // the snapshot has no incidents
+		args = nil
+	}
 	for _, arg := range args {
 		words = append(words, cmdline.Quote(arg))
 	}

@@ -264,8 +264,11 @@ func (u *undoer) tellAfterUndo(w *work, err error) {
 		say(u.Err, "These workloads have started with the new content of a Secret. Restart them:")
 		sayCommands(u.Err, w.StepsAfterSwap())
 	}
-	if u.apply && !u.kube.DryRun() {
+	switch {
+	case u.apply && !u.kube.DryRun():
 		u.tellResume(w)
+	case len(w.Unpaused()) > 0 && !w.AsksToPause():
+		u.tellPauses(w)
 	}
 }
 
