@@ -5,14 +5,10 @@ package undo
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"math"
 	"slices"
 	"strings"
-
-	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"keelson.io/keelson/undo/fields"
 )
@@ -20,10 +16,10 @@ import (
 // This file has what is particular to the plan for incidents. That plan is a revert with a prune, in which each object
 // has a period of its own, from just before the first chosen write of that object to the last one. It differs in this:
 //
-//   - Only the fields that the chosen writes have changed go back (with manager.go).
+//   - Only the fields that the chosen writes have changed go back (later.go).
 //   - The user has seen what the incident has written, so such an object is not left to its program.
-//   - A new custom resource or Secret stays, and so does a new object that others have changed.
-//   - The records of a Helm release stay if the release has had a later operation.
+//   - A new custom resource or Secret stays, and so does a new object that others have changed (kept.go).
+//   - The records of a Helm release stay if the release has had a later operation (later.go).
 
 // Chosen are the incidents that a plan undoes.
 type Chosen struct {
@@ -158,138 +154,11 @@ func (p *planner) hasChosenOnlyAccess() bool {
 	return true
 }
 
-// overwrites says whether the later changes of an object give way.
-func (p *planner) overwrites(h *KeyHistory) bool {
-	return p.Force || (p.Chosen != nil && p.wants(h))
-}
-
-// adviseToOverwrite returns the end of the reason for a conflict.
-func (p *planner) adviseToOverwrite(h *KeyHistory) string {
-	if p.Chosen != nil {
-		return "--include " + h.Name()
-	}
-	return "--force"
-}
-
 // standsBy says whether nothing has happened to a subject that bears on one of its needs. An incident that has changed
 // the replicas of a workload does not answer for the Secret that somebody has replaced a day later.
 func (p *planner) standsBy(s subject, n need) bool {
 	isUnaffected := p.Chosen != nil && s.deletion == nil && p.edgesAt(s.KeyHistory, s.Last()).has(n.ID)
 	return s.isBystander || isUnaffected
-}
-
-// undoChosenWrites sets the target to the object without the chosen writes.
-func (p *planner) undoChosenWrites(c *change, then *Version) error {
-	since := slices.DeleteFunc(slices.Clone(c.Versions), func(v *Version) bool { return v.Revision < then.Revision || v.Deleted })
-	isUnfit := func(v *Version) bool { return !v.readable || v.kind != then.kind }
-	if slices.ContainsFunc(since, isUnfit) { // then the writes can't be told apart
-		return p.putBack(c, then)
-	}
-	c.isByField = true
-	r := &replay{planner: p, change: c, versions: since, scaled: fields.Set{}}
-	if err := r.run(); err != nil {
-		return err
-	}
-	before := authored(c.now, c.now)
-	r.undo.Force = false
-	_, conflicts, errConflicts := r.undo.Result(before)
-	r.undo.Force = true
-	after, _, errAfter := r.undo.Result(before)
-	old, errOld := p.comparable(c, then)
-	if err := cmp.Or(errConflicts, errAfter, errOld); err != nil {
-		return err
-	}
-	// The old managers tell which fields somebody had declared.
-	managers := old.GetManagedFields()
-	old = (&unstructured.Unstructured{Object: r.undo.Shape.Restore(c.now.Object, after, r.undo.Shape.Changed(after, before))}).DeepCopy()
-	old.SetManagedFields(managers)
-	differ := p.compare(c.KeyHistory, old, c.now)
-	if !p.overwrites(c.KeyHistory) {
-		differ.declared = p.withoutConflicts(c, differ.declared, conflicts)
-	}
-	p.restore(c, then, old, differ)
-	return nil
-}
-
-// lastApplied is kubectl's copy of the manifest, which each later apply changes.
-var lastApplied = fields.Path{"f:metadata", "f:annotations", "f:" + corev1.LastAppliedConfigAnnotation}
-
-// withoutConflicts notes the fields that others have changed since, and returns the rest.
-func (p *planner) withoutConflicts(c *change, changed fields.Set, conflicts fields.Conflicts) fields.Set {
-	for _, manager := range slices.Sorted(maps.Keys(conflicts)) {
-		later := changed.Where(conflicts[manager].Touches).Where(func(path fields.Path) bool { return !slices.Equal(path, lastApplied) })
-		changed = changed.Where(func(path fields.Path) bool { return !conflicts[manager].Touches(path) })
-		if len(later) == 0 {
-			continue
-		}
-		c.Note(fmt.Sprintf("conflict: %s changed %s later. To overwrite that change, pass --include %s", manager, later.Names(), c.Name()))
-		c.conflict = true
-		c.Unmet = true
-	}
-	return changed
-}
-
-// whyKept says why an object stays that the incidents have created, although revert would prune it.
-func (p *planner) whyKept(c *change) skip {
-	isRecord := releaseOfRecord(c.ID()).Name != ""
-	advice := ". To delete it, pass --include " + c.Name()
-	switch {
-	case p.Chosen == nil, p.wants(c.KeyHistory), isRecord:
-	case c.IsDeployer():
-		return skip{reason: "the incident has created it, but it is a custom resource. To delete it and what it has deployed, pass --include " + c.Name(), isKept: true}
-	case c.IsCustom():
-		return skip{reason: "the incident has created it, but a custom resource may stand for data outside the cluster" + advice, isKept: true}
-	case c.Is(Secrets):
-		return skip{reason: "the incident has created it, but a Secret may hold the only copy of a key" + advice, isKept: true}
-	case c.later != "" && !p.Force:
-		return skip{reason: "the incident has created it, but " + c.later + " changed later" + advice, isKept: true}
-	}
-	return skip{}
-}
-
-// keepWithDeployers keeps what a new deployer that stays has deployed, including the records of its release.
-func (p *planner) keepWithDeployers() {
-	for _, deployer := range p.plan.Steps {
-		if !deployer.IsKept || !deployer.IsDeployer() {
-			continue
-		}
-		names := p.namesOfDeployer(deployer.KeyHistory, deployer.Last())
-		for _, s := range p.plan.Steps {
-			isDeployed := slices.ContainsFunc(s.Last().Deployers(), func(id ID) bool { return slices.Contains(names, id) })
-			if s.Action == Prune && isDeployed && (s.IsOpen() || s.IsKept) && !s.IsDeployer() && !p.wants(s.KeyHistory) {
-				s.leaveOut(skip{reason: "it stays with " + deployer.Name()})
-			}
-		}
-	}
-}
-
-// keepLaterReleases leaves the records of a release alone if Helm has added another one since. With old and new records
-// side by side, the release would have two deployed revisions.
-func (p *planner) keepLaterReleases() {
-	if p.Chosen == nil {
-		return
-	}
-	later := map[ID]*KeyHistory{} // by release
-	for _, h := range p.existing.all {
-		if release := releaseOfRecord(h.ID()); release.Name != "" && p.isLaterRecord(h) {
-			later[release] = h
-		}
-	}
-	for _, s := range p.plan.Steps {
-		if record := later[releaseOfRecord(s.ID())]; record != nil {
-			s.leaveOut(skip{reason: "Helm has written the later record " + record.Object.Name + ", so the history of the release stays as it is"})
-		}
-	}
-}
-
-// isLaterRecord says whether a record that exists is of an operation after the incidents. One that an earlier run of
-// the undo has restored is not.
-func (p *planner) isLaterRecord(h *KeyHistory) bool {
-	created := h.Last().Created
-	if created <= p.Chosen.Since || p.Chosen.revisions[created] {
-		return false
-	}
-	return !p.hasOldContent(h, h.at(h.Then), h.Last())
 }
 
 // askAboutHelm stops the plan if Helm has not ended an operation of the incidents. If Helm still runs, it would go on
@@ -329,12 +198,4 @@ func (p *planner) judgeChosen() {
 		s.Group = ""
 		s.Unmet = true
 	}
-}
-
-// nameOfEnd returns what a message calls the end of the period.
-func (p *planner) nameOfEnd() string {
-	if p.Chosen != nil {
-		return "the incident"
-	}
-	return "--until"
 }

@@ -7,10 +7,10 @@
 // cluster and has no clock. undelete is a plan that only creates. The caller reads what PastNeeds and PresentNeeds ask
 // for (needs.go), and carries the steps out.
 //
-// FindIncidents is a pure function, too. It groups writes into incidents (incidents.go), by a few facts of each write
-// (write.go and progress.go). incident.go and summary.go describe an incident. The plan for the chosen incidents is a
-// revert in which each object has its own period (chosen.go). Only that plan pauses a deployer (pause.go), or swaps old
-// disks back in (diskswap.go).
+// FindIncidents is a pure function, too. It groups writes into incidents (incidents.go and neighbours.go), by a few
+// facts of each write (write.go, progress.go and traces.go). incident.go and summary.go describe an incident. The plan
+// for the chosen incidents is a revert in which each object has its own period (chosen.go, later.go and kept.go). Only
+// that plan pauses a deployer (pause.go and resume.go), or swaps old disks back in (diskswap.go).
 //
 // One graph says what belongs together (graph.go, with templates.go and deployers.go). It decides what comes back with
 // an object (along.go) and in which order (links.go), and shows the deployment tools of a namespace (tools.go).

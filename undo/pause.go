@@ -5,7 +5,6 @@ package undo
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"reflect"
@@ -15,7 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"keelson.io/keelson/internal/cmdline"
 	"keelson.io/keelson/undo/fields"
 )
 
@@ -71,17 +69,6 @@ func Pausing(deployer *unstructured.Unstructured) map[string]any {
 
 func automation(enabled any) map[string]any {
 	return map[string]any{"spec": map[string]any{"syncPolicy": map[string]any{"automated": map[string]any{"enabled": enabled}}}}
-}
-
-// pausedFields returns the fields that an undo has set to pause a deployer. It is empty if somebody else has paused it.
-func (p *Pause) pausedFields() fields.Set {
-	all := fields.Set{}
-	for _, e := range fields.Entries(p.Now) {
-		if strings.HasPrefix(e.Manager, Pauser) {
-			maps.Copy(all, e.Fields)
-		}
-	}
-	return all
 }
 
 // deployersToPause returns the deployers of the objects that a plan may write. isNeeded says that it does write one.
@@ -281,76 +268,4 @@ func (p *Pause) Manages() string {
 		return count
 	}
 	return count + " in " + Few(namespaces)
-}
-
-// argument returns the deployer as kubectl takes it.
-func (p *Pause) argument() string {
-	return cmdline.Quote(p.Name()) + " -n " + cmdline.Quote(cmp.Or(p.Object.Namespace, "argocd"))
-}
-
-func (c *Commands) patch(p *Pause, patch map[string]any) string {
-	text, _ := json.Marshal(patch) // it has only maps, strings and booleans
-	return c.Kubectl("patch %s --type=merge --field-manager=%s -p %s", p.argument(), Pauser, cmdline.Quote(string(text)))
-}
-
-// StepsToPause returns the commands with which somebody else can pause the deployers.
-func (p *Plan) StepsToPause() (lines []string) {
-	for _, pause := range p.Unpaused() {
-		patch := map[string]any{"spec": map[string]any{"suspend": true}}
-		if pause.Now != nil {
-			patch = Pausing(pause.Now)
-		} else if pause.Is(Applications) {
-			patch = automation(false)
-		}
-		lines = append(lines, p.planner.Commands.patch(pause, patch))
-	}
-	return lines
-}
-
-// StepsToResume returns the commands that end the pause of an undo, once Git is fixed. The fix is fetched first, and
-// each deployer is resumed after the one above it has passed the fix on. Otherwise it would repeat the mistake.
-func (p *Plan) StepsToResume() (lines []string) {
-	c := &p.planner.Commands
-	paused := slices.DeleteFunc(slices.Clone(p.Pauses), func(pause *Pause) bool { return !pause.IsPaused() || len(pause.pausedFields()) == 0 })
-	for _, pause := range paused {
-		if fetch := c.fetch(pause); !slices.Contains(lines, fetch) {
-			lines = append(lines, fetch)
-		}
-	}
-	for _, pause := range paused {
-		if pause.pausedFields()["f:metadata"] != nil {
-			lines = append(lines, c.Kubectl("annotate %s %s-", pause.argument(), skipAnnotation))
-		}
-	}
-	for _, pause := range paused {
-		patch := map[string]any{"spec": map[string]any{"suspend": nil}}
-		condition := "condition=Ready"
-		if pause.Is(Applications) {
-			patch = automation(nil)
-			condition = "jsonpath={.status.sync.status}=Synced"
-		}
-		if namespace, chart, has := strings.Cut(Text(pause.Now, "status", "helmChart"), "/"); has {
-			lines = append(lines, c.flux("reconcile source chart", chart, namespace))
-		}
-		lines = append(lines, c.patch(pause, patch), c.Kubectl("wait %s --for=%s --timeout=10m", pause.argument(), cmdline.Quote(condition)))
-	}
-	return lines
-}
-
-// fetch returns the command that fetches the source of a deployer.
-func (c *Commands) fetch(p *Pause) string {
-	if p.Is(Applications) {
-		return c.Kubectl("annotate %s --overwrite argocd.argoproj.io/refresh=hard", p.argument())
-	}
-	source := sourceOf(p.Now)
-	kind := strings.ToLower(strings.TrimSuffix(source.Kind.Kind, "Repository"))
-	if source.Kind.Kind == "HelmChart" {
-		kind = "chart"
-	}
-	return c.flux("reconcile source "+cmdline.Quote(kind), source.Name, source.Namespace)
-}
-
-// flux returns a command of Flux's tool, which takes kubectl's flags.
-func (c *Commands) flux(verb, name, namespace string) string {
-	return line([]string{"flux", verb, cmdline.Quote(name), "-n", cmdline.Quote(namespace)}, c.ClusterFlags)
 }
