@@ -151,7 +151,9 @@ func (p *planner) faultOfSwap(c *SwappedClaim) string {
 func (p *planner) addToSwap(swap *DiskSwap, h *KeyHistory, replaced []*SwappedClaim) {
 	e := p.edgesAt(h, h.lastReadable())
 	uses := func(c *SwappedClaim) bool { return e.has(c.ID()) }
-	if e.hasEnded || (h.Last().Deleted && p.selected[h] == nil) || !(slices.ContainsFunc(swap.Claims, uses) || p.wasStopped(h)) {
+	staysDeleted := h.Last().Deleted && p.selected[h] == nil
+	isAffected := slices.ContainsFunc(swap.Claims, uses) || p.wasStopped(h)
+	if e.hasEnded || staysDeleted || !isAffected {
 		return
 	}
 	o, err := p.Load(h, h.lastReadable())

@@ -207,7 +207,7 @@ func (f *finder) operationOfRecord(w *Write) *operation {
 	op := f.operations[w.record.release]
 	isEnd := slices.Contains([]string{"deployed", "superseded", "failed"}, w.record.status) && isHelm(w.manager)
 	isNext := w.effect == creates || (op != nil && isInOperation(w.record.status) && w.Name != op.record)
-	if op == nil || isNext || !(op.isPending || isEnd) {
+	if op == nil || isNext || (!op.isPending && !isEnd) {
 		return nil
 	}
 	return op

@@ -172,8 +172,8 @@ func (p *planner) guardNeeded() {
 		return
 	}
 	for _, h := range p.existing.all {
-		isBinding := p.Chosen != nil && h.Is(roleBindings, clusterRoleBindings)
-		if !(h.isWorkload() || isBinding) || h.isMadeByWorkload(h.Last()) || p.goesWithPruned(h) {
+		counts := h.isWorkload() || (p.Chosen != nil && h.Is(roleBindings, clusterRoleBindings))
+		if !counts || h.isMadeByWorkload(h.Last()) || p.goesWithPruned(h) {
 			continue
 		}
 		e := p.edgesAfter(h, p.steps[h.ID()])

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"keelson.io/keelson/test/internal/guide"
-	"keelson.io/keelson/undo"
 )
 
 // TestUndoManual runs the commands of docs/objects.md and docs/serve.md that need Kubernetes, and compares their output
@@ -44,7 +43,7 @@ func undoByManual(o operator, page *guide.Page) {
 	const heading = "Undo an incident"
 	steps, outputs := stepsUnder(o, page, heading, 3), page.Files(o.T, heading)
 	for _, mistake := range []string{"scale deploy/web -n shop --replicas=1", "delete svc/web cm/settings -n shop"} {
-		<-time.After(undo.Gap + time.Second) // so that each mistake is an incident of its own
+		<-time.After(6 * time.Second) // writes within five seconds would be one incident
 		o.kubectl(mistake)
 	}
 

@@ -20,7 +20,6 @@ import (
 
 	"keelson.io/keelson/test/harness"
 	"keelson.io/keelson/test/internal/guide"
-	"keelson.io/keelson/undo"
 )
 
 // The limits end a test that hangs. "make demo" may have to compile Kubernetes.
@@ -74,7 +73,7 @@ func follow(t *testing.T, tour []string) map[string]string {
 	const secretData = "kubectl get secret database -n demo-shop -o jsonpath={.data.password}"
 	before := runInTerminal(t, setup, secretData)
 
-	<-time.After(undo.Gap + time.Second) // a person reads the tour, so the deletion is no part of the deployment
+	<-time.After(6 * time.Second) // a person reads the tour. A deletion within five seconds would join the deployment
 
 	outputs := map[string]string{}
 	for _, command := range tour[1:] {
