@@ -164,12 +164,14 @@ func TestPause(t *testing.T) {
 func TestResume(t *testing.T) {
 	const paused = " by=keelsonctl-pause:5@9 {spec: {suspend: true}}"
 	plan := planOfChosen("", slices.Concat(fluxIsReady, []string{
-		"put ks/root@flux {" + gitSource + "}", "put ks/apps@flux" + byKustomize + "{" + fromRoot + "}", finishes("apps"), pass,
+		"put ks/root@flux {" + gitSource + "}", "put ks/root@flux {spec: {wait: true}}",
+		"put ks/apps@flux" + byKustomize + "{" + fromRoot + "}", finishes("apps"), pass,
 		"chosen", attempts("apps", "main@2"), "del cm/a", finishes("apps"), pass, "put ks/apps@flux" + paused, "put ks/root@flux" + paused,
 	}))
 	want := []string{
-		"flux reconcile source git git -n flux", "kubectl patch " + Kustomizations + "/root", "kubectl wait " + Kustomizations + "/root",
-		"kubectl patch " + Kustomizations + "/apps", "kubectl wait " + Kustomizations + "/apps",
+		"flux reconcile source git git -n flux", "kubectl patch " + Kustomizations + "/root",
+		"kubectl wait " + Kustomizations + "/root -n flux --for=condition=Healthy=Unknown", // it can't be ready before its child
+		"kubectl patch " + Kustomizations + "/apps", "kubectl wait " + Kustomizations + "/apps -n flux --for=condition=Ready",
 	}
 	if got := plan.StepsToResume(); !slices.EqualFunc(got, want, strings.HasPrefix) {
 		t.Errorf("the steps are\n%s", strings.Join(got, "\n"))

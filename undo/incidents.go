@@ -53,8 +53,8 @@ type finder struct {
 // operation is one of Helm's.
 type operation struct {
 	*Incident
-	record, manager string
-	isPending       bool
+	record, manager      string
+	isPending, hasFailed bool
 }
 
 // FindIncidents returns the incidents among the writes after a revision, from the oldest. It sorts the writes.
@@ -133,6 +133,9 @@ func (f *finder) place(w timedWrite) placement {
 	}
 	p.by = w.deployerOf(deployerOfManager(w.manager))
 	p.incident, p.isReaction = f.neighbourOf(w)
+	if f.followsOperation(w.Write, p.incident) {
+		p.incident = &Incident{}
+	}
 	return p
 }
 
@@ -213,6 +216,16 @@ func (f *finder) operationOfRecord(w *Write) *operation {
 	return op
 }
 
+// followsOperation says whether a write begins the next operation of a release whose last one is in an incident. Two
+// runs of Helm are two actions however quickly they follow each other, but Helm itself rolls back after a failure.
+func (f *finder) followsOperation(w *Write, incident *Incident) bool {
+	if w.record == nil || !isInOperation(w.record.status) {
+		return false
+	}
+	last := f.operations[w.record.release]
+	return last != nil && last.Incident == incident && !last.hasFailed
+}
+
 // releaseOf returns the release of an object, in the namespace of its records. Flux keeps those beside the HelmRelease.
 func (f *finder) releaseOf(w *Write) ID {
 	m := w.marks.Value()
@@ -280,9 +293,10 @@ func (f *finder) trackRecord(p placement) {
 	op := f.operations[p.record.release]
 	switch {
 	case p.incident != nil && (isInOperation(p.record.status) || p.effect == creates):
-		f.operations[p.record.release] = &operation{p.incident, p.Name, p.manager, isInOperation(p.record.status)}
+		f.operations[p.record.release] = &operation{Incident: p.incident, record: p.Name, manager: p.manager, isPending: isInOperation(p.record.status)}
 	case op != nil && op.record == p.Name:
 		op.isPending = false
+		op.hasFailed = p.record.status == "failed"
 	}
 }
 

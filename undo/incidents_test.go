@@ -168,6 +168,17 @@ func TestIncidents(t *testing.T) {
 			[]string{"helm upgraded the release web: 1 changed, 1 deleted", "helm uninstalled the release web: 1 object (going on)"},
 		},
 		{
+			"two runs of Helm", nil, []string{
+				recorded(1, "pending-install"), "put cm/a by=helm" + ofWeb, recorded(1, "deployed"), recorded(1, "uninstalling"), "del cm/a " + webRecord + "1",
+			},
+			[]string{"helm installed the release web: 1 object", "helm uninstalled the release web: 1 object"},
+		},
+		{
+			"the rollback after a failure", []string{recorded(1, "deployed")},
+			[]string{recorded(2, "pending-upgrade"), recorded(2, "failed"), recorded(3, "pending-rollback"), recorded(3, "deployed")},
+			[]string{"helm upgraded the release web: only Helm's records"},
+		},
+		{
 			"one revision of a source is one incident", slices.Concat(fluxIsReady, []string{"put ks/more@flux {" + gitSource + "}", attempts("more", "main@1"), finishes("more")}),
 			[]string{
 				attempts("more", "main@sha1:4f2a91c0123456789012345678901234567890123"), finishes("more"), "wait 1m",

@@ -100,8 +100,8 @@ func (id ID) place() string {
 	return id.Namespace
 }
 
-// program returns the unknown program that has made a write, or whose object or field the write removes. It is empty for all
-// other writes.
+// program returns the unknown program that has made a write, or whose object or field the write removes. It is empty
+// for all other writes.
 func (w *Write) program() string {
 	if w.isOfProgram {
 		return w.suspects[slices.IndexFunc(w.suspects, isProgram)]

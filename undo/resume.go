@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
 	"keelson.io/keelson/internal/cmdline"
 	"keelson.io/keelson/undo/fields"
 )
@@ -61,6 +63,8 @@ func (p *Plan) StepsToResume() (lines []string) {
 		if pause.Is(Applications) {
 			patch = automation(nil)
 			condition = "jsonpath={.status.sync.status}=Synced"
+		} else if pause.awaitsPaused(paused) {
+			condition = "condition=Healthy=Unknown" // it has applied the fix, and checks the health
 		}
 		if namespace, chart, has := strings.Cut(Text(pause.Now, "status", "helmChart"), "/"); has {
 			lines = append(lines, c.flux("reconcile source chart", chart, namespace))
@@ -68,6 +72,20 @@ func (p *Plan) StepsToResume() (lines []string) {
 		lines = append(lines, c.patch(pause, patch), c.Kubectl("wait %s --for=%s --timeout=10m", pause.argument(), cmdline.Quote(condition)))
 	}
 	return lines
+}
+
+// awaitsPaused says whether a resumed Kustomization can't become ready, because it checks the health of a deployer that
+// is still paused. If Git says that a deployer is not suspended, the parent resumes that deployer by itself.
+func (p *Pause) awaitsPaused(paused []*Pause) bool {
+	checksAll, _, _ := unstructured.NestedBool(p.Now.Object, "spec", "wait")
+	return slices.ContainsFunc(paused, func(child *Pause) bool {
+		isNamed := slices.ContainsFunc(items(p.Now, "spec", "healthChecks"), func(check map[string]any) bool {
+			return check["kind"] == child.Now.GetKind() && check["name"] == child.Object.Name
+		})
+		isChild := child.depth > p.depth && slices.Contains(child.Last().Deployers(), p.ID())
+		isResumedByGit := child.pausedFields()["f:metadata"] != nil
+		return isChild && (checksAll || isNamed) && (!isResumedByGit || child.awaitsPaused(paused))
+	})
 }
 
 // fetch returns the command that fetches the source of a deployer.

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -247,7 +248,7 @@ func widen(earliest, latest *time.Time, t time.Time) {
 func (s *search) add(facts []*undo.Write) {
 	maps.DeleteFunc(s.writes, func(_ written, w *undo.Write) bool { return w.IsEarlier && w.Revision > s.since })
 	for _, w := range facts {
-		id := written{w.Name, w.Revision}
+		id := written{fmt.Sprint(w.ID), w.Revision}
 		isInside := w.IsEarlier && w.Revision > s.since
 		if s.writes[id] == nil && !isInside {
 			s.writes[id] = w
