@@ -174,6 +174,11 @@ func TestIncidents(t *testing.T) {
 			[]string{"helm installed the release web: 1 object", "helm uninstalled the release web: 1 object"},
 		},
 		{
+			"Helm makes room for a record", []string{recorded(1, "superseded"), recorded(2, "deployed")},
+			[]string{"del " + webRecord + "1", recorded(3, "pending-upgrade"), "put cm/a by=helm" + ofWeb, recorded(3, "deployed")},
+			[]string{"helm upgraded the release web: 1 created"},
+		},
+		{
 			"the rollback after a failure", []string{recorded(1, "deployed")},
 			[]string{recorded(2, "pending-upgrade"), recorded(2, "failed"), recorded(3, "pending-rollback"), recorded(3, "deployed")},
 			[]string{"helm upgraded the release web: only Helm's records"},

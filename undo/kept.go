@@ -14,7 +14,7 @@ func (p *planner) whyKept(c *change) skip {
 	switch {
 	case p.Chosen == nil, p.wants(c.KeyHistory), isRecord:
 	case c.IsDeployer():
-		return skip{reason: "the incident has created it, but it is a custom resource. To delete it and what it has deployed, pass --include " + c.Name(), isKept: true}
+		return skip{reason: "the incident has created it, but what it has deployed would go with it" + advice, isKept: true}
 	case c.IsCustom():
 		return skip{reason: "the incident has created it, but a custom resource may stand for data outside the cluster" + advice, isKept: true}
 	case c.Is(Secrets):

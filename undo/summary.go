@@ -12,9 +12,19 @@ import (
 
 // This file says in one line what an incident has done.
 
+// lead returns the write that tells what the incident is. Helm deletes its oldest record before it adds a new one.
+func (i *Incident) lead() placement {
+	first := i.writes[slices.IndexFunc(i.writes, func(p placement) bool { return !p.isRoutine || (p.record != nil && p.IsEarlier) })]
+	next := slices.IndexFunc(i.writes, func(p placement) bool { return p.record != nil && p.effect == creates })
+	if first.record != nil && first.deletes() && next >= 0 {
+		return i.writes[next]
+	}
+	return first
+}
+
 // By returns who has begun the incident, as people call the tool. It is empty if Kubernetes has recorded nobody.
 func (i *Incident) By() string {
-	first := i.writes[slices.IndexFunc(i.writes, func(p placement) bool { return !p.isRoutine })]
+	first := i.lead()
 	deployer := cmp.Or(deployerOfManager(first.manager), first.by.Resource)
 	if i.IsCommit() {
 		deployer = i.writes[0].Resource
@@ -77,7 +87,7 @@ func (i *Incident) Objects() int { return len(i.objects()) }
 // Summary says what the incident has done.
 func (i *Incident) Summary() string {
 	objects := i.objects()
-	first := i.writes[slices.IndexFunc(i.writes, func(p placement) bool { return !p.isRoutine || p.record != nil })]
+	first := i.lead()
 	undone, _, _ := strings.Cut(i.undo, "@")
 	switch {
 	case i.undo != "":

@@ -174,7 +174,7 @@ func (u *undoer) run(ctx context.Context) error {
 	}
 	err = u.showOrWrite(ctx, w)
 	if !errors.Is(err, errAgain) {
-		u.tellAfterUndo(w, err)
+		u.tellAfterUndo(ctx, w, err)
 	}
 	return errors.Join(err, w.incomplete)
 }
@@ -256,9 +256,12 @@ func (u *undoer) tellLimits(w *work) {
 }
 
 // tellAfterUndo prints what follows the report. err is that of the report.
-func (u *undoer) tellAfterUndo(w *work, err error) {
+func (u *undoer) tellAfterUndo(ctx context.Context, w *work, err error) {
 	if !hasEnded(err) {
 		u.tellLimits(w)
+		if warning := w.WarningOfElsewhere(ctx, w.Steps); warning != "" && ctx.Err() == nil {
+			say(u.Err, "%s", warning)
+		}
 	}
 	if u.applied && err == nil && w.DiskSwap != nil && len(w.DiskSwap.Readers) > 0 {
 		say(u.Err, "These workloads have started with the new content of a Secret. Restart them:")
