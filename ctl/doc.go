@@ -16,7 +16,7 @@
 //   - host stops and starts that member.
 //   - source opens a member, a data directory or a backup, and etcdwal rolls a snapshot of etcd forward.
 //   - versions reads the versions of objects from a source, and history interprets those versions.
-//   - gather reads what the planner of an undo needs, and apply carries out the plan.
+//   - gather reads what the planner of an undo needs, explain puts the plan into words, and apply carries it out.
 //   - newcluster derives the identity of a new cluster.
 //
 // The conventions are those of kubectl: results go to standard output, and everything else to standard error. The exit

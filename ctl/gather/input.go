@@ -92,6 +92,11 @@ func New(r *history.Reader, kept *Contents) *Input {
 		Histories: map[string]*undo.KeyHistory{}, Related: map[string]*undo.KeyHistory{}, Load: p.load, UnknownFields: p.unknownFields,
 		Unreadable: map[undo.Area]bool{}, PastIsShort: map[string]bool{}, ClosedKinds: map[schema.GroupKind]bool{},
 	}
+	p.Objects.SecretsAreClosed = r.From.Access.ClosedSecrets != ""
+	p.Objects.Backups.Otherwise = r.From.EtcdAdvice()
+	if r.From.Access.IsConfined {
+		p.Objects.Backups.Otherwise = "ask an administrator, who may have backups"
+	}
 	return p
 }
 

@@ -98,12 +98,7 @@ func (c *command) makePlan(ctx context.Context, args []string, since gather.Poin
 		return nil, err
 	}
 	w = &work{Input: gather.New(c.Reader, c.contents), args: args, point: since}
-	w.Objects.Backups.Otherwise = c.From.EtcdAdvice()
-	w.Objects.SecretsAreClosed = c.From.Access.ClosedSecrets != ""
 	scope.IsConfined = c.From.Access.IsConfined
-	if scope.IsConfined {
-		w.Objects.Backups.Otherwise = "ask an administrator, who may have backups"
-	}
 	if scope.IsConfined && c.Namespace == "" {
 		return nil, errNeedsNamespace
 	}

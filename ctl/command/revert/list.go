@@ -8,10 +8,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/explain"
 	"keelson.io/keelson/ctl/gather"
 	"keelson.io/keelson/ctl/history"
 	"keelson.io/keelson/ctl/versions"
@@ -49,7 +49,7 @@ func (u *undoer) list(ctx context.Context) ([]gather.ListRow, error) {
 			ID: row.ID(), LastRevision: row.LastRevision(), Time: row.Began(), By: row.By(), Summary: row.Summary(), Namespaces: row.Namespaces(),
 			Objects: row.Objects(), GoingOn: row.IsGoingOn, BeginningLost: row.IsLost, Older: row.Older,
 		})
-		cells := []string{fmt.Sprint(k + 1), fmt.Sprint(row.ID()), ago(row.Began()), namespacesOf(row.Incident), cmp.Or(row.By(), "-"), whatOf(row)}
+		cells := []string{fmt.Sprint(k + 1), fmt.Sprint(row.ID()), ago(row.Began()), namespacesOf(row.Incident), cmp.Or(row.By(), "-"), explain.What(row)}
 		table.Rows = append(table.Rows, u.shown(cells))
 	}
 	if len(all) > 0 || u.Output != cli.FormatTable {
@@ -105,23 +105,6 @@ func namespacesOf(i *undo.Incident) string {
 	default:
 		return fmt.Sprintf("%s+%d", all[0], len(all)-1)
 	}
-}
-
-func whatOf(row gather.ListRow) string {
-	var remarks []string
-	add := func(applies bool, remark string) {
-		if applies {
-			remarks = append(remarks, remark)
-		}
-	}
-	add(row.IsGoingOn, "still going on")
-	add(row.IsLost, "its beginning may be lost")
-	add(row.MayBeEarlier, "may have begun earlier")
-	add(row.Older > 0, fmt.Sprintf("and %d older of this program", row.Older))
-	if len(remarks) == 0 {
-		return row.Summary()
-	}
-	return row.Summary() + " (" + strings.Join(remarks, "; ") + ")"
 }
 
 // describe returns an incident in one line.

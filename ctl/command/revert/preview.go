@@ -6,12 +6,10 @@ package revert
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-
 	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/explain"
 	"keelson.io/keelson/undo"
 )
 
@@ -40,7 +38,7 @@ func (c *command) show(ctx context.Context, w *work) error {
 
 // printDifferences prints what the open steps would write, and marks them as done.
 func (c *command) printDifferences(ctx context.Context, w *work) error {
-	for _, s := range inReadingOrder(w.Open()) {
+	for _, s := range explain.InReadingOrder(w.Open()) {
 		s.Result = s.Action.Done()
 		if err := c.printDifference(s); ctx.Err() != nil {
 			return ctx.Err()
@@ -51,33 +49,13 @@ func (c *command) printDifferences(ctx context.Context, w *work) error {
 	return nil
 }
 
-func (c *command) printDifference(s *undo.Step) (err error) {
+func (c *command) printDifference(s *undo.Step) error {
 	// The whole manifests of an incident would push the rest of its plan off the screen.
 	isWhole := s.Action != undo.Revert && len(c.ids) > 0
 	if c.Output != cli.FormatTable || isWhole {
 		return nil
 	}
-	var both [2]*unstructured.Unstructured
-	if s.Action != undo.Create {
-		if both[0], err = s.Now(); err != nil {
-			return err
-		}
-	}
-	if both[1], err = s.Wanted(); err != nil {
-		return err
-	}
-	names := [2]string{fmt.Sprintf("%s\trevision %d", s.Key, s.Last().Revision), s.Key + "\treverted"}
-	for k, o := range both {
-		if o == nil {
-			names[k] = "/dev/null"
-			continue
-		}
-		delete(o.Object, "status")
-		for _, field := range []string{"managedFields", "resourceVersion", "generation"} {
-			unstructured.RemoveNestedField(o.Object, "metadata", field)
-		}
-	}
-	text, err := c.Compare(both, names)
+	text, err := explain.Difference(c.Reader, s)
 	if err == nil {
 		_, err = io.WriteString(c.Out, text)
 	}

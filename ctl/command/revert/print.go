@@ -17,6 +17,7 @@ import (
 
 	"keelson.io/keelson/ctl/apply"
 	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/explain"
 	"keelson.io/keelson/ctl/gather"
 	"keelson.io/keelson/ctl/render"
 	"keelson.io/keelson/registry/object/manifest"
@@ -87,7 +88,7 @@ func (p *printer) tellPrinted(printed []*undo.Step) {
 		return
 	}
 	var names []string
-	for _, s := range inReadingOrder(printed) {
+	for _, s := range explain.InReadingOrder(printed) {
 		names = append(names, s.Where())
 	}
 	p.list(fmt.Sprintf("Printed the manifests of %d objects", len(names)), names)

@@ -9,16 +9,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
 
 	"keelson.io/keelson/ctl/apply"
 	"keelson.io/keelson/ctl/cli"
-	"keelson.io/keelson/ctl/render"
+	"keelson.io/keelson/ctl/explain"
 	"keelson.io/keelson/undo"
-	"keelson.io/keelson/undo/fields"
 )
 
 // row is an object in a report.
@@ -83,7 +81,7 @@ func (c *command) reportStop(ctx context.Context, env *cli.Env, w *work, columns
 		tellDifferences(env, w.Steps)
 		return err
 	}
-	causes := slices.DeleteFunc(inReadingOrder(w.Steps), func(s *undo.Step) bool {
+	causes := slices.DeleteFunc(explain.InReadingOrder(w.Steps), func(s *undo.Step) bool {
 		return !s.Trouble && s.Question == "" && !slices.Contains(w.Incomplete, s.KeyHistory)
 	})
 	if env.Output == cli.FormatTable && len(causes) == 0 {
@@ -98,7 +96,7 @@ const smallPlan = 20
 // printTables names all objects of a small plan. Of a larger one, it names those that are written or need a look, and
 // then counts all. The objects in groups are left to tellGroups.
 func printTables(ctx context.Context, env *cli.Env, steps []*undo.Step, columns []undo.Result) error {
-	named := slices.DeleteFunc(inReadingOrder(steps), func(s *undo.Step) bool { return s.Group != "" })
+	named := slices.DeleteFunc(explain.InReadingOrder(steps), func(s *undo.Step) bool { return s.Group != "" })
 	isSmall := len(named) <= smallPlan && ctx.Err() == nil
 	named = slices.DeleteFunc(named, func(s *undo.Step) bool {
 		isInterrupted := ctx.Err() != nil && s.Result == undo.Failed
@@ -118,35 +116,9 @@ func printTables(ctx context.Context, env *cli.Env, steps []*undo.Step, columns 
 func namesOf(steps []*undo.Step) cli.Table {
 	named := cli.Table{Header: []string{"NAMESPACE", "OBJECT", "RESULT", "REASON"}}
 	for _, s := range steps {
-		reason := s.Reason
-		if s.Result == undo.Reverted {
-			reason = strings.Trim(fields.Few(render.Fields(s.Changes))+"; "+reason, "; ")
-		}
-		named.Rows = append(named.Rows, []string{cmp.Or(s.Object.Namespace, "-"), s.Name(), string(s.Result), cmp.Or(reason, "-")})
+		named.Rows = append(named.Rows, []string{cmp.Or(s.Object.Namespace, "-"), s.Name(), string(s.Result), cmp.Or(explain.Reason(s), "-")})
 	}
 	return named
-}
-
-// inReadingOrder puts first what can do most harm: deletions, and RBAC. What needs the user comes last, beside the
-// error.
-func inReadingOrder(steps []*undo.Step) []*undo.Step {
-	rank := func(s *undo.Step) int {
-		isWritten := s.IsOpen() || s.Result == s.Action.Done() || apply.IsHalted(s)
-		switch {
-		case isWritten && s.Action == undo.Prune:
-			return 0
-		case isWritten && s.Object.Group == undo.RBACGroup:
-			return 1
-		case isWritten:
-			return 2
-		case s.Result != undo.Failed && !s.Unmet:
-			return 3
-		}
-		return 4
-	}
-	return slices.SortedFunc(slices.Values(steps), func(a, b *undo.Step) int {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Object.Namespace, b.Object.Namespace), cmp.Compare(a.Key, b.Key))
-	})
 }
 
 // sumsOf returns the table of the results by resource. Objects that existed get a column if there are any.
@@ -181,29 +153,9 @@ func sumsOf(steps []*undo.Step, columns []undo.Result) cli.Table {
 	return sums
 }
 
-// tellGroups counts the objects that are left to controllers and programs. Those that somebody may have deployed after
-// all get their names.
 func tellGroups(env *cli.Env, steps []*undo.Step) {
-	for _, group := range []undo.Group{undo.ToControllers, undo.Records, undo.Unproven} {
-		names := map[string][]string{} // by resource
-		for _, s := range steps {
-			if s.Group == group {
-				names[s.Resource()] = append(names[s.Resource()], path.Join(s.Object.Namespace, s.Object.Name))
-			}
-		}
-		if len(names) > 0 {
-			say(env.Err, "Left out, because %s:", group)
-		}
-		for _, resource := range slices.Sorted(maps.Keys(names)) {
-			line := fmt.Sprintf("  %d %s", len(names[resource]), resource)
-			if group != undo.ToControllers {
-				line += fmt.Sprintf(" (to include them, pass --include %s)", resource)
-			}
-			if group == undo.Unproven {
-				line += ": " + undo.Few(names[resource])
-			}
-			say(env.Err, "%s", line)
-		}
+	for _, line := range explain.Groups(steps) {
+		say(env.Err, "%s", line)
 	}
 }
 
