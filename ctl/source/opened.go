@@ -72,6 +72,14 @@ func (o *Opened) ReopenAsStored(ctx context.Context) (Opened, error) {
 	return plain.open(ctx)
 }
 
+// ReopenForPlan is Reopen for a command that masks Secrets, and wants to show the plan of an undo. The planner must
+// compare the content of Secrets, so the new source does not mask them.
+func (o *Opened) ReopenForPlan(ctx context.Context) (Opened, error) {
+	unmasked := *o.opener
+	unmasked.MasksSecrets = false
+	return unmasked.open(ctx)
+}
+
 // Renew lets the source know the writes since it was opened, if it is a running member.
 func (o *Opened) Renew(ctx context.Context) error {
 	if o.member == nil {

@@ -306,7 +306,7 @@ func pluginReconnects(l laptop) {
 	l.kubelet.KillProcesses()
 	eventually(l.T, "a diff in the UI", func() error {
 		change := l.get(url + "api/change?namespace=shop&object=configmaps/settings&revision=" + revision)
-		return containsAll(change, "mode: second", "kubectl keelson revert configmaps/settings", "--as=root", "--context=", "--kubeconfig=")
+		return containsAll(change, "mode: second", "kubectl keelson undo ", "--as=root", "--context=", "--kubeconfig=")
 	})
 }
 

@@ -25,7 +25,7 @@ func encoded(text string) string { return base64.StdEncoding.EncodeToString([]by
 func (s *store) fill() {
 	attic := object{"namespaces", "", "attic", "kubectl", nil}
 	old := object{"configmaps", "attic", "old", "kubectl", data("dust")}
-	for _, op := range []clientv3.Op{
+	for i, op := range []clientv3.Op{
 		attic.put(),
 		old.put(),
 		object{"configmaps", "shop", markup, "kubectl", data("plain")}.put(),
@@ -37,6 +37,9 @@ func (s *store) fill() {
 		old.remove(),
 		attic.remove(),
 	} {
+		if i == 4 { // the creations are incidents of their own
+			awaitGap()
+		}
 		s.write(op)
 	}
 }
@@ -74,23 +77,32 @@ func TestPage(t *testing.T) {
 	step("controllers, and long names", testCRDs)
 	step("the URL has the open change", testOpenChange)
 	step("a narrow window", testNarrowWindow)
-	step("a name with two deletions", testTwoDeletions)
-	step("a namespace's deletion", testNamespaceDeletion)
+	step("incidents", func(p *page) { testIncidents(p, flags) })
+	step("a slow deletion of a namespace", testNamespaceDeletion)
 	step("later changes", testLaterChanges)
 	step("kubectl scale", testScale)
-	step("the revision annotation", testRevisionAnnotation)
 	step("a replaced Pod", testReplacedPod)
 	step("a crowded history", testCrowded)
-	step("revoked access", testRevokedAccess)
+	step("one namespace", testOneNamespace)
+	step("a snapshot", func(p *page) { testSnapshot(p, s) })
+	step("a zoom", testZoom)
 	step("a reload", testReload)
 	step("newer writes, and the end", func(p *page) {
 		s.write(object{"pods", "shop", "late", "kubectl", nil}.put())
 		p.click("#load")
 		p.await("#rows", "pods/late")
+		p.change(1)
+		p.await("#plan", "Plan: ")
 		s.Stop()
 		p.click("#load")
-		p.await("#error", "Newer writes could not be read")
+		p.await("#error", "Newer writes could not be read", "Check that the server is running")
 		p.await("#count", "10 changes")
+		p.change(2)
+		p.await("#diff", "the member does not answer")
+		p.await("#plan", "There is no plan: the member does not answer")
+		if text := p.text("body"); strings.Contains(text, "rpc error") || strings.Contains(text, "desc =") {
+			p.t.Errorf("the page shows an error of gRPC:\n%s", text)
+		}
 		stop()
 		p.pick("operation", "delete")
 		p.await("#error", `The command "ui" does not answer`)
@@ -99,7 +111,7 @@ func TestPage(t *testing.T) {
 		p.do(chromedp.Navigate(url))
 		p.await("#count", "4 changes")
 		p.change(2)
-		p.await("#change", "-  value: dust", "keelsonctl undelete configmaps/old -n attic --since rev:9 --data-dir="+s.DataDir())
+		p.await("#side", "-  value: dust", "keelsonctl undo 10 -", " --data-dir="+s.DataDir(), "2 created")
 		if p.text("#load") != "" {
 			p.t.Error("the page offers newer writes of a stopped member")
 		}
@@ -107,18 +119,22 @@ func TestPage(t *testing.T) {
 }
 
 func testMarkup(p *page, flags string) {
-	const quoted = `<img src=x id=made>&amp;"it'\''s'`
+	p.await("#incidents", "configmaps/"+markup, "-"+markup)
 	p.await("#rows", "configmaps/"+markup, "-"+markup)
 	p.change(3)
-	p.await("#change", `"configmaps/red\x1b[31m\xff"`, "+  value: odd", `revert $'configmaps/red\033[31m\377' -n shop`)
+	p.await("#change", `"configmaps/red\x1b[31m\xff"`, "+  value: odd")
+	p.await("#plan", `"configmaps/red\x1b[31m\xff"`)
 	p.change(5)
-	p.await("#change", "-  value: plain", "+  value: <b id=made>bold</b>", "by -"+markup,
-		"keelsonctl revert 'configmaps/"+quoted+" -n shop --to rev:5 --until rev:6"+flags)
+	p.await("#change", "-  value: plain", "+  value: <b id=made>bold</b>", "by -"+markup)
+	p.await("#undo", "keelsonctl undo 6 -n shop"+flags, "the program -"+markup)
+	p.await("#plan", "configmaps/"+markup)
+	p.click("#plan summary")
+	p.await("#plan", "-  value: <b id=made>bold</b>")
 	p.await("#side", "until you add --apply")
 	p.pick("by", "manager")
 	p.await("#legend", "-"+markup)
 	p.pick("manager", "-"+markup)
-	p.await("#undo", "keelsonctl revert 'configmaps/"+quoted+" -n shop '--by=-"+quoted+" --since rev:5"+flags)
+	p.await("#count", "1 change")
 	p.pick("axis", "revision")
 	p.await("#scale", "1 revision")
 	x, y := p.point(".u-over", 0.45)
@@ -132,6 +148,12 @@ func testMarkup(p *page, flags string) {
 func testSecrets(p *page, s *store) {
 	p.change(4)
 	p.await("#diff", "*** (before)", "*** (after)")
+	p.await("#plan", "Plan: 1 reverted")
+	p.click("#plan summary")
+	p.await("#plan", "*** (before)", "*** (after)")
+	if text := p.text("#plan .warning"); text != "" {
+		p.t.Errorf("the masks have made the plan fail: %s", text)
+	}
 	if text := p.text("body"); strings.Contains(text, encoded("hunter2")) || strings.Contains(text, encoded("hunter3")) {
 		p.t.Errorf("the page shows a Secret:\n%s", text)
 	}
@@ -140,22 +162,25 @@ func testSecrets(p *page, s *store) {
 	p.await("header", "Secrets are shown")
 	p.change(4)
 	p.await("#diff", encoded("hunter2"), encoded("hunter3"))
+	p.await("#plan", "Plan: 1 reverted")
+	p.click("#plan summary")
+	p.await("#plan", encoded("hunter2"), encoded("hunter3"))
 }
 
 func testDeletions(p *page, flags string) {
 	p.change(2)
-	line := "keelsonctl undelete configmaps/old -n attic --since rev:9" + flags
-	p.await("#change", "-  value: dust", line, "keelsonctl undelete namespaces/attic"+flags)
+	line := "keelsonctl undo 10 -n attic" + flags
+	p.await("#side", "-  value: dust", line, "Plan: 2 created")
 	clipboard := &browser.PermissionDescriptor{Name: "clipboard-read"}
 	p.call(browser.SetPermission, browser.SetPermissionParams{Permission: clipboard, Setting: browser.PermissionSettingGranted})
-	p.click("#change .command button")
-	p.await("#change", "Copied")
+	p.click("#commands button")
+	p.await("#commands", "Copied")
 	copied := p.run(chromedp.Evaluate[string](`navigator.clipboard.readText()`, chromedp.EvalAwaitPromise))
 	if copied != line {
 		p.t.Errorf("the clipboard has %q, want %q", copied, line)
 	}
 	p.click("#begin")
-	p.await("#undo", "keelsonctl undelete namespaces/attic --since rev:")
+	p.await("#undo", "keelsonctl serve --at rev:")
 }
 
 func testKeyboard(p *page, flags string) {
@@ -164,12 +189,12 @@ func testKeyboard(p *page, flags string) {
 	p.do(chromedp.Focus("#chart"), chromedp.KeyEvent(kb.Home+kb.ArrowRight+kb.ArrowRight),
 		chromedp.KeyEvent(kb.ArrowRight+kb.ArrowRight, chromedp.KeyModifiers(chromedp.ModifierShift)))
 	p.await("#changes", "revisions 4 – 6", "3 changes")
-	p.await("#undo", " secrets/password -n shop --to rev:3 --until rev:6"+flags, "keelsonctl serve --at rev:3"+flags)
-	// Three entries of the legend and one button come before the list.
-	p.do(chromedp.KeyEvent(strings.Repeat(kb.Tab, 5) + kb.ArrowDown))
+	p.await("#undo", "keelsonctl undo 4 -n shop"+flags, "Not undone: 1 incident of -"+markup, "keelsonctl serve --at rev:3"+flags)
+	// Three entries of the legend, an incident and one button come before the list.
+	p.do(chromedp.KeyEvent(strings.Repeat(kb.Tab, 6) + kb.ArrowDown))
 	p.await("#change", "secrets/password", "revision 5")
 	p.do(chromedp.KeyEvent(kb.Escape))
-	p.await("#undo", "--to rev:3")
+	p.await("#undo", "serve --at rev:3")
 	p.do(chromedp.Focus("#chart"), chromedp.KeyEvent(kb.Escape))
 	p.await("#count", "9 changes")
 }
@@ -179,12 +204,18 @@ func testFilters(p *page) {
 	p.await("#rows", "events/noise")
 	p.pick("namespace", "attic")
 	p.await("#changes", "4 changes", "with 2 deletions", "namespaces/attic")
-	p.do(chromedp.SendKeys("#search", "OLD"))
+	p.do(chromedp.SendKeys("#search", "L")) // one key makes one entry in the browser's history
 	p.await("#count", "2 changes")
 	p.pick("operation", "update")
 	p.await("#empty", "No change matches")
 	p.do(chromedp.Evaluate[chromedp.Void]("history.back()"))
 	p.await("#count", "2 changes")
+	// The box still has the focus.
+	p.do(chromedp.Evaluate[chromedp.Void]("history.back()"))
+	p.await("#count", "4 changes")
+	if name := p.run(chromedp.Evaluate[string](`document.getElementById("search").value`)); name != "" {
+		p.t.Errorf("after Back, the list is not filtered, but the box has the name %q", name)
+	}
 	p.click("#reset")
 	p.await("#count", "9 changes")
 }
@@ -193,10 +224,7 @@ func testFilters(p *page) {
 func testKeptSecrets(p *page) {
 	s := newStore(p.t)
 	s.fill()
-	last := s.write(object{"events", "shop", "noise", "kubelet", nil}.put())
-	if _, err := s.client.Compact(p.t.Context(), last, clientv3.WithCompactPhysical()); err != nil {
-		p.t.Fatal(err)
-	}
+	s.compact()
 	url, _ := serve(p.t, "--endpoints", s.Endpoint())
 	p.do(chromedp.Navigate(url))
 	p.await("#count", "9 changes")
@@ -218,7 +246,8 @@ func testGaps(p *page) {
 	p.do(chromedp.Navigate(url))
 	p.await("#warnings", "do not keep older versions of")
 	p.change(1)
-	p.await("#change", "There is no diff", "not the content", "keelsonctl undelete secrets/gone -n shop --since rev:2 --fallback=BACKUP_LOCATION")
+	p.await("#change", "There is no diff", "not the content")
+	p.await("#undo", "keelsonctl undo ")
 	s.write(object{"pods", "shop", "late", "kubectl", nil}.put())
 	p.click("#load")
 	p.await("#rows", "pods/late")
@@ -261,13 +290,13 @@ func testCRDs(p *page) {
 	s.write(deletions...)
 	url, _ := serve(p.t, "--endpoints", s.Endpoint())
 	p.do(chromedp.Navigate(url + "#axis=revision&from=7&to=9"))
-	p.await("#undo", "An undo skips these changes")
+	p.await("#undo", "belong to no incident")
 	p.await("#empty", "Only writes of controllers match")
 	p.do(chromedp.Navigate(url + "#axis=revision&from=7&to=10"))
 	p.await("#changes", "5 changes", "Show 1 hidden write of controllers")
 	p.click("#unhide")
 	p.await("#count", "6 changes")
-	p.await("#undo", "keelsonctl undelete customresourcedefinitions.apiextensions.k8s.io alertmanagerconfigs.monitoring.coreos.com ")
+	p.await("#undo", "keelsonctl undo ")
 	for _, width := range []int64{400, 1024, 1360} {
 		const hidden = `[...document.querySelectorAll("#rows .object .name")].filter(e =>
 			e.getBoundingClientRect().right > Math.min(e.parentElement.getBoundingClientRect().right + 1, innerWidth)).map(e => e.innerText)`
@@ -311,7 +340,7 @@ func TestManyChanges(t *testing.T) {
 	p.await("#legend", "manager-0 5,000", "others 65,000")
 	p.drag(0.755, 0.505)
 	p.await("#changes", "26,000 changes", "revisions 52 – 77")
-	p.await("#undo", "keelsonctl revert services -A --to rev:51 --until rev:77 ")
+	p.await("#undo", "Not undone: ")
 	p.click("#last")
 	p.await("#position", "Page 260 of 260")
 	p.change(100)

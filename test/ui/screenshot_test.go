@@ -26,77 +26,84 @@ func TestScreenshot(t *testing.T) {
 		t.Skip("there is no -screenshot")
 	}
 	s := newStore(t)
-	s.incident()
+	s.day()
 	url, _ := serve(t, "--endpoints", s.Endpoint())
 	p := browse(t)
 	colors := &emulation.MediaFeature{Name: "prefers-color-scheme", Value: *scheme}
 	p.call(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{colors}})
 	p.do(chromedp.Navigate(url))
 	p.await("#legend", "deployments.apps")
-	p.drag(0.595, 0.8)
-	p.await("#undo", "keelsonctl revert")
-	p.click(`#rows td[title^="deployments"]`)
-	p.await("#diff", "image:")
-	p.await("#changes", "Helm: ", ".image", "hidden writes of controllers")
+	p.click(".incident:nth-child(2)")
+	p.await("#undo", "uninstalled the release cart", "Plan: ")
 	harness.WriteFile(t, *screenshot, p.run(chromedp.CaptureScreenshot()))
 }
 
-// incident writes what a small cluster does while a controller gives all Deployments a wrong image. It takes real time,
-// because a member gives each write the time of its clock.
-func (s *store) incident() {
-	const (
-		controllers = "kube-controller-manager"
-		ticks       = 100
-		begin       = 60
-	)
+// day writes a few mistakes among the routine writes of a small cluster. It takes real time, because a member gives
+// each write the time of its clock.
+func (s *store) day() {
 	random := rand.New(rand.NewPCG(1, 1))
-	apps := []string{"web", "cart", "checkout", "search", "catalog", "payments", "mailer", "api"}
-	spaces := []string{"shop", "billing", "staging"}
-	deploy := func(i int, manager, tag string) {
-		name := apps[i%len(apps)]
-		container := fields{"name": name, "image": "registry.example.com/" + name + ":" + tag}
-		spec := fields{"replicas": 3, "template": fields{"spec": fields{"containers": []fields{container}}}}
-		metadata := fields{"annotations": fields{releaseName: spaces[i%len(spaces)]}}
-		s.write(object{"deployments", spaces[i%len(spaces)], name, manager, fields{"metadata": metadata, "spec": spec}}.put())
+	pod := func() object {
+		return object{"pods", "shop", fmt.Sprintf("web-%x", 0x7c9d4+random.IntN(9)*0x1b3f), "kubelet", owned}
 	}
-	some := func(most int, resource, manager string) (last object) {
-		for range random.IntN(most + 1) {
-			name := fmt.Sprintf("%s-%x", apps[random.IntN(len(apps))], 0x7c9d4+random.IntN(3)*0x1b3f)
-			last = object{resource, spaces[random.IntN(len(spaces))], name, manager, owned}
-			if resource == "configmaps" {
-				last.content = data(fmt.Sprint(random.Int()))
+	install := func(name string) func() {
+		return func() {
+			s.write(record(name, "pending-install").put())
+			for _, o := range release(name, "helm", "2.14.1", 3) {
+				s.write(o.put())
 			}
-			s.write(last.put())
+			s.write(record(name, "deployed").put())
 		}
-		return last
 	}
-	all := len(apps) * len(spaces)
+	actions := map[int]func(){
+		0: install("cart"), 5: install("web"), 9: install("search"), 17: install("checkout"),
+		32: func() { s.write(release("web", "kubectl-set", "latest", 3)[0].put()) },
+		52: func() { s.write(release("search", "kubectl", "2.14.1", 1)[0].put()) },
+		70: func() {
+			s.write(record("cart", "uninstalling").put())
+			for _, o := range release("cart", "helm", "2.14.1", 3) {
+				s.write(o.remove())
+			}
+			s.write(record("cart", "uninstalling").remove())
+		},
+		90: func() {
+			settings := release("checkout", "kubectl-edit", "2.14.1", 3)[2]
+			settings.content["data"] = fields{"value": "debug"}
+			s.write(settings.put())
+		},
+	}
 	clock := time.NewTicker(500 * time.Millisecond)
 	defer clock.Stop()
-	for tick := range ticks {
+	for tick := range 100 {
 		<-clock.C
-		if tick < all {
-			deploy(tick, "helm", "2.14.1")
+		if action := actions[tick]; action != nil {
+			action()
 		}
-		if since := tick - begin; since >= 0 && since < all/4 {
-			for i := range 4 {
-				deploy(4*since+i, "image-updater", "latest")
-			}
-			some(8, "replicasets", controllers)
+		if tick%13 == 2 && tick < 70 {
+			s.write(object{"secrets", "shop", "token", "rotator", data(encoded(fmt.Sprint(tick)))}.put())
 		}
-		for i := 0; tick > begin && i < min(2*(tick-begin), (88-tick)/2); i++ {
-			if pod := some(3, "pods", "kubelet"); pod.name != "" {
-				s.write(pod.remove())
-			}
-			some(1, "endpointslices", controllers)
-		}
-		some(5, "pods", "kubelet")
-		some(2, "endpointslices", controllers)
-		if tick < begin-2 || tick > 82 {
-			some(1, "configmaps", "kubectl-edit")
-		}
-		if job := some(1, "jobs", controllers); job.name != "" && tick%3 == 0 {
-			s.write(job.remove())
+		for range random.IntN(4) {
+			s.write(pod().put())
 		}
 	}
+}
+
+// release returns the objects of an application. The first one is its Deployment.
+func release(name, manager, tag string, replicas int) []object {
+	metadata := fields{"annotations": fields{releaseName: name, "meta.helm.sh/release-namespace": "shop"}}
+	container := fields{"name": name, "image": name + ":" + tag}
+	spec := fields{"replicas": replicas, "template": fields{"spec": fields{"containers": []fields{container}}}}
+	return []object{
+		{"deployments", "shop", name, manager, fields{"metadata": metadata, "spec": spec}},
+		{"services", "shop", name, manager, fields{"metadata": metadata}},
+		{"configmaps", "shop", name, manager, fields{"metadata": metadata, "data": fields{"value": "info"}}},
+		{"configmaps", "shop", name + "-prices", manager, fields{"metadata": metadata}},
+		{"secrets", "shop", name + "-db", manager, fields{"metadata": metadata, "data": fields{"password": encoded("hunter2")}}},
+	}
+}
+
+// record returns the Secret in which Helm records a release.
+func record(name, status string) object {
+	labels := fields{"owner": "helm", "name": name, "status": status, "version": "1"}
+	content := fields{"type": "helm.sh/release.v1", "metadata": fields{"labels": labels}}
+	return object{"secrets", "shop", "sh.helm.release.v1." + name + ".v1", "helm", content}
 }

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"os"
 	"testing"
@@ -17,6 +18,7 @@ import (
 
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/undo"
 )
 
 type fields = map[string]any
@@ -32,8 +34,8 @@ var types = map[string][2]string{
 	"configmaps": {"", "ConfigMap"}, "secrets": {"", "Secret"}, "namespaces": {"", "Namespace"}, "pods": {"", "Pod"},
 	"events": {"", "Event"}, "deployments": {"apps", "Deployment"}, "replicasets": {"apps", "ReplicaSet"},
 	"endpointslices": {"discovery.k8s.io", "EndpointSlice"}, "jobs": {"batch", "Job"}, "services": {"", "Service"},
-	"nodes": {"", "Node"}, "masterleases": {"", "Endpoints"},
-	"rolebindings":              {"rbac.authorization.k8s.io", "RoleBinding"},
+	"masterleases":              {"", "Endpoints"},
+	"clusterroles":              {"rbac.authorization.k8s.io", "ClusterRole"},
 	"customresourcedefinitions": {"apiextensions.k8s.io", "CustomResourceDefinition"},
 }
 
@@ -50,7 +52,7 @@ func (o object) put() clientv3.Op {
 		version = group + "/v1"
 	}
 	entry := fields{"manager": o.manager, "operation": "Update", "time": time.Now().UTC().Format(time.RFC3339)}
-	metadata := fields{"name": o.name, "namespace": o.namespace, "managedFields": []fields{entry}}
+	metadata := fields{"name": o.name, "namespace": o.namespace, "uid": fmt.Sprintf("%x", o.key()), "managedFields": []fields{entry}}
 	all := fields{"apiVersion": version, "kind": types[o.resource][1]}
 	maps.Copy(all, o.content)
 	more, _ := all["metadata"].(fields)
@@ -61,10 +63,6 @@ func (o object) put() clientv3.Op {
 }
 
 func data(value string) fields { return fields{"data": fields{"value": value}} }
-
-func labelled(state string) fields {
-	return fields{"metadata": fields{"labels": fields{"state": state}}}
-}
 
 // releaseName is the annotation with which Helm marks the objects of a release.
 const releaseName = "meta.helm.sh/release-name"
@@ -87,8 +85,8 @@ func newStore(t *testing.T, flags ...string) *store {
 }
 
 // replay writes the versions of an object that a real control plane has written, and returns their revisions. The times
-// of the managers are moved to the present.
-func (s *store) replay(recording string, o object) (revisions []int64) {
+// of the managers are moved to the present. before runs before each write.
+func (s *store) replay(recording string, o object, before func(version int)) (revisions []int64) {
 	s.t.Helper()
 	lines, err := os.ReadFile("../../ctl/history/testdata/recorded/" + recording + ".jsonl")
 	if err != nil {
@@ -103,6 +101,7 @@ func (s *store) replay(recording string, o object) (revisions []int64) {
 		if err := json.Unmarshal(line, &one); err != nil {
 			s.t.Fatal(err)
 		}
+		before(len(revisions))
 		shift = cmp.Or(shift, time.Since(one.Time))
 		entries := one.Object.GetManagedFields()
 		for _, e := range entries {
@@ -120,6 +119,9 @@ func (s *store) replay(recording string, o object) (revisions []int64) {
 	}
 	return revisions
 }
+
+// awaitGap waits until the next write can't join an earlier incident.
+func awaitGap() { <-time.After(undo.Gap + 100*time.Millisecond) }
 
 // compact moves all old versions to the history.
 func (s *store) compact() {

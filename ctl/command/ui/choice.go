@@ -6,11 +6,8 @@ package ui
 import (
 	"fmt"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
-
-	"keelson.io/keelson/ctl/history"
 )
 
 // span is a part of the timeline's axis, in milliseconds or revisions. To is not in it. The zero span is everything.
@@ -36,6 +33,8 @@ type choice struct {
 	byManager, byRevision bool // the colours and the axis of the timeline
 	window, period        span // what the timeline shows, and what the list shows
 	page                  int64
+	// incidents has the IDs of the selected ones, which take the place of a period.
+	incidents []int64
 }
 
 // maxNumber is far beyond all times and revisions. Sums of such numbers stay exact, also in JavaScript.
@@ -58,6 +57,13 @@ func parseChoice(q url.Values) (choice, error) {
 			*to = n
 		}
 	}
+	for text := range strings.FieldsSeq(q.Get("incident")) {
+		id, err := strconv.ParseInt(text, 10, 64)
+		if err != nil || id < 1 {
+			return c, fmt.Errorf("incident=%q in the URL must be the ID of an incident", text)
+		}
+		c.incidents = append(c.incidents, id)
+	}
 	for _, s := range []span{c.window, c.period} {
 		if s != (span{}) && s.From >= s.To {
 			return c, fmt.Errorf("the period from %d to %d in the URL is invalid, because its end must be after its start", s.From, s.To)
@@ -72,11 +78,6 @@ func (c *choice) x(w *write) int64 {
 		return w.Revision
 	}
 	return w.at
-}
-
-// hasManager says whether the filter names a manager. "(deletion)" and the like only stand for one.
-func (c *choice) hasManager() bool {
-	return !slices.Contains([]string{"", "(deletion)", "(encrypted)", history.UnknownWriter}, c.manager)
 }
 
 // hides says whether a write is only counted. Events and Leases have a filter of their own.

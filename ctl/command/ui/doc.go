@@ -1,23 +1,20 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ui is the command ui: a read-only page on which people pick the point in time before an incident.
+// Package ui is the command ui: a read-only page on which people find an incident, and see the plan that undoes it.
 //
 // The command (ui.go) reads all writes once by a history.Reader, without their values (read.go), and keeps them in the
-// order of their revisions (writes.go). While the values pass, the Reader finds the changed fields, and what each
-// object is to an undo (traits.go), so that a page of the list needs no further read.
+// order of their revisions (writes.go). While the values pass, the Reader finds the changed fields, and the facts by
+// which package undo groups the writes into incidents (incidents.go). So a view needs no further read.
 //
 // The browser never gets all writes. For each choice (choice.go) it gets a view (view.go): the bars of the timeline
-// (timeline.go), one page of changes, and the commands that undo them (period.go), with the narrowest scope that covers
-// them (scope.go). What a scope covers and spares is asked of the planner, package undo. One write has commands of its
-// own (change.go), and the versions for its diff are read when it is asked for. commands.go builds the lines. Where a
-// command is known to fail, the page has a notice that says why.
+// (timeline.go), the incidents, one page of changes, and the undo command for the selected incidents (offer.go).
+// commands.go builds the lines. The versions for a diff are read when it is asked for.
 //
-// The command of a period names a few objects, or else their types, or else their namespace, and covers the whole
-// cluster only as a last resort. It is undelete if the period has only deletions. It ignores routine changes, whether
-// or not the list hides them: the writes of controllers, records of the world, completed Jobs, custom resources that no
-// tool has deployed, and a program's own Secrets and ConfigMaps. Changes of access and of a crowded resource get
-// commands of their own.
+// The page has no planner of its own. It asks for the plan of an offered command separately, and gets it from the
+// packages gather and undo, as the command does (plan.go). The planner needs the present, and the content of Secrets.
+// So a plan reads a live source through a second connection, and a backup gives no plan. The diffs of a plan are
+// masked like all others.
 //
 // The server (server.go) listens on loopback. The token in the URL keeps other users of the machine out, and the check
 // of Host keeps other sites out.

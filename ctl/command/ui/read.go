@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -23,6 +22,7 @@ import (
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/registry/object/manifest"
+	"keelson.io/keelson/undo"
 )
 
 // about is what the page says about the writes as a whole.
@@ -45,7 +45,10 @@ type reader struct {
 
 	mu      sync.Mutex
 	history *history.Reader
-	open    func() (source.Opened, error)
+	// open and openForPlan open the source once more.
+	open, openForPlan func() (source.Opened, error)
+	// present is the source of the plans, if one was made from a live source since the last load.
+	present *source.Opened
 	since   versions.Moment
 	about   about // what is the same after each load
 	stopped bool
@@ -53,19 +56,14 @@ type reader struct {
 
 // newReader returns a reader without writes. Connections that it opens last until ctx ends.
 func newReader(ctx context.Context, env *cli.Env, o *history.Reader, flags *pflag.FlagSet, since versions.Moment) *reader {
-	r := &reader{history: o, since: since, builder: newCommandBuilder(env.Program(), flags, env.Backups)}
-	if o.From.Kind == source.EtcdWAL {
-		r.builder.archiveFlag = r.builder.snapshot
-	} else if o.From.HasWALArchive {
-		r.builder.archiveFlag = cli.FlagWord("fallback", o.From.Name)
-	}
+	r := &reader{history: o, since: since, builder: newCommandBuilder(env, flags, o.From)}
 	r.open = func() (source.Opened, error) { return o.From.Reopen(ctx) }
+	r.openForPlan = func() (source.Opened, error) { return o.From.ReopenForPlan(ctx) }
 	r.about = about{Source: strings.Join(env.Connection.Endpoints, ", "), Live: true, Namespace: visible(o.Namespace), Revealed: o.Reveal}
 	if o.From.Kind != source.Member {
 		r.about.Source = visible(o.From.Name)
 		r.about.Live = o.From.Kind == source.Service
 	}
-	r.builder.cannotServe = o.From.Kind == source.Service
 	return r
 }
 
@@ -74,6 +72,14 @@ func (r *reader) stop() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stopped = true
+	r.closePresent()
+}
+
+func (r *reader) closePresent() {
+	if r.present != nil {
+		_ = r.present.Source.Close() // nothing was written to it
+	}
+	r.present = nil
 }
 
 // use runs fn as the only user of the source, and returns the warnings that a command would print. A history.Reader
@@ -108,6 +114,7 @@ func (r *reader) load(ctx context.Context) error {
 				return err
 			}
 			_ = o.Source.Close() // nothing was written to it
+			r.closePresent()
 			o.From, o.Source = from, from.Source
 			r.history.From, r.history.Source = from, from.Source
 		}
@@ -131,8 +138,10 @@ func (r *reader) read(ctx context.Context, o *history.Reader) (*writes, error) {
 	a.ReadAt = time.Now().UnixMilli()
 	var edits []history.Edit
 	summaries := map[string]string{} // many writes share one text
+	var facts []*undo.Write
+	options := history.WriteOptions{Details: true, Facts: func(w *undo.Write) { facts = append(facts, w) }}
 	var err error
-	a.Newest, err = o.EachWrite(ctx, nil, r.since, history.WriteOptions{Details: true}, func(e history.Edit) {
+	a.Newest, err = o.EachWrite(ctx, nil, r.since, options, func(e history.Edit) {
 		e.Summary = cmp.Or(summaries[e.Summary], e.Summary)
 		summaries[e.Summary] = e.Summary
 		edits = append(edits, e)
@@ -150,9 +159,46 @@ func (r *reader) read(ctx context.Context, o *history.Reader) (*writes, error) {
 	a.Oldest = period.Oldest
 	a.OldestAt = milliseconds(period.OldestTime)
 	w := newWrites(edits, a)
-	w.late = o.Late
+	facts = slices.DeleteFunc(facts, func(fact *undo.Write) bool { return fact.Revision > a.Newest })
+	w.group(undo.FindIncidents(facts, max(period.Since, period.Named)))
 	history.CheckClocks(o.Warn, edits)
 	return w, nil
+}
+
+// plan returns the plan that the command undo would show.
+func (r *reader) plan(ctx context.Context, request planRequest) (made *plan, _ error) {
+	if r.builder.from.IsBackup() {
+		return nil, errors.New("a backup lacks the current state of the objects. Start ui on a running member")
+	}
+	warnings, err := r.use(func(o *history.Reader) (err error) {
+		if r.about.Live {
+			if err := r.renewPresent(ctx); err != nil {
+				return err
+			}
+			o.From = *r.present
+			o.Source = r.present.Source
+		}
+		made, err = r.builder.makePlan(ctx, o, request)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	made.Warnings = warnings
+	return made, nil
+}
+
+// renewPresent brings the source of the plans up to date. That source stays open, because it may be a copy of an etcd.
+func (r *reader) renewPresent(ctx context.Context) error {
+	if r.present != nil {
+		return r.present.Renew(ctx)
+	}
+	opened, err := r.openForPlan()
+	if err != nil {
+		return err
+	}
+	r.present = &opened
+	return opened.Stay() // the load has chosen between the relay and the history service
 }
 
 // difference returns what a write has changed, as the command diff prints it.
@@ -195,20 +241,6 @@ func (r *reader) difference(ctx context.Context, w *write) (text string, warning
 		return err
 	})
 	return text, warnings, err
-}
-
-// localTime matches a time in a message for the terminal.
-var localTime = regexp.MustCompile(`\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`)
-
-// withZones writes the times in a message in UTC, so that the page can show them in the browser's zone.
-func withZones(message string) string {
-	return localTime.ReplaceAllStringFunc(message, func(text string) string {
-		t, err := time.ParseInLocation(time.DateTime, text, time.Local)
-		if err != nil {
-			return text
-		}
-		return t.UTC().Format(time.RFC3339)
-	})
 }
 
 // milliseconds returns 0 for an unknown time.

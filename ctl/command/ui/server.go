@@ -72,9 +72,10 @@ func routes(source *reader) http.Handler {
 		answer(w, source.writes.Load().view(c, source.builder))
 	})
 	mux.HandleFunc("/api/change", func(w http.ResponseWriter, r *http.Request) { serveChange(w, r, source) })
+	mux.HandleFunc("/api/plan", func(w http.ResponseWriter, r *http.Request) { servePlan(w, r, source) })
 	mux.HandleFunc("/api/load", func(w http.ResponseWriter, r *http.Request) {
 		if err := source.load(r.Context()); err != nil {
-			http.Error(w, withZones(err.Error()), http.StatusBadGateway)
+			http.Error(w, messageOf(err), http.StatusBadGateway)
 			return
 		}
 		answer(w, source.writes.Load().about)
@@ -114,11 +115,26 @@ func serveChange(w http.ResponseWriter, r *http.Request, source *reader) {
 		http.Error(w, "the history has no such write", http.StatusNotFound)
 		return
 	}
-	c := change{Row: newRow(&choice{byRevision: q.Get("axis") == "revision"}, one), Commands: source.builder.forChange(all, one)}
+	c := change{Row: newRow(&choice{byRevision: q.Get("axis") == "revision"}, one)}
+	_, c.Commands = source.builder.forPeriod(all, []*write{one})
 	if c.Diff, c.Warnings, err = source.difference(r.Context(), one); err != nil {
-		c.Problem = withZones(err.Error())
+		c.Problem = messageOf(err)
 	}
 	answer(w, c)
+}
+
+func servePlan(w http.ResponseWriter, r *http.Request, source *reader) {
+	c, err := parseChoice(r.URL.Query())
+	if err != nil || len(c.incidents) == 0 {
+		http.Error(w, "the URL names no incident", http.StatusBadRequest)
+		return
+	}
+	made, err := source.plan(r.Context(), planRequest{c.incidents, c.namespace})
+	if err != nil {
+		http.Error(w, messageOf(err), http.StatusBadGateway)
+		return
+	}
+	answer(w, made)
 }
 
 func answer(w http.ResponseWriter, value any) {

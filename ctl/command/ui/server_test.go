@@ -28,6 +28,7 @@ func TestOnlyReadsWithTokenAndLocalHostPass(t *testing.T) {
 		"POST localhost /TOKEN/api/load":                 http.StatusMethodNotAllowed,
 		"GET localhost /TOKEN/uplot":                     http.StatusNotFound,
 		"GET localhost /TOKEN/api/view?page=x":           http.StatusBadRequest,
+		"GET localhost /TOKEN/api/plan":                  http.StatusBadRequest,
 		"GET localhost /TOKEN/api/change?revision=99999": http.StatusNotFound,
 	} {
 		parts := strings.Fields(request)

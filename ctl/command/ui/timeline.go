@@ -23,6 +23,8 @@ type timeline struct {
 	Series []series `json:"series"`
 }
 
+func (t *timeline) span() span { return span{t.Start, t.Start + t.Bars*t.Step} }
+
 // series is a resource or a manager. The last one may have no name, and then stands for all others.
 type series struct {
 	Name      string `json:"name"`
@@ -40,7 +42,7 @@ func newTimeline(c *choice, window span, writes []*write, colours palette) timel
 	}
 	t.Start = window.From - window.From%t.Step
 	t.Bars = (window.To - t.Start + t.Step - 1) / t.Step
-	window = span{t.Start, t.Start + t.Bars*t.Step}
+	window = t.span()
 	nameOf := resourceOf
 	numbers := colours.resources
 	if c.byManager {

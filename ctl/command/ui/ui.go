@@ -30,8 +30,9 @@ func NewCommand(a *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ui",
 		Short: "Browse the history of objects on a web page",
-		Long: `Serve a web page with a timeline of the writes and deletions in the cluster, or in one namespace.
-Choose a period to see its changes, their diffs, and the commands that undo them.
+		Long: `Serve a web page with the incidents of the cluster, or of one namespace, beside a timeline of the writes
+and deletions. Select an incident, a period or a change to see the diffs, the plan of an undo, and the
+"undo" command that carries out the plan.
 
 The page is read-only. It is served on 127.0.0.1 until you press Ctrl-C. Anybody who can connect
 to that address and knows the URL can read the page.` + history.SourcesHelp,

@@ -4,15 +4,18 @@
 package ui
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+	"sort"
 
 	"keelson.io/keelson/ctl/history"
+	"keelson.io/keelson/undo"
 )
 
 const pageRows = 100
 
-// view is all that the page shows for a choice, except a diff.
+// view is all that the page shows for a choice, except a diff and a plan.
 type view struct {
 	About about `json:"about"`
 	Known int   `json:"known"` // writes before any filter
@@ -23,6 +26,11 @@ type view struct {
 	Managers   []string `json:"managers"`
 
 	Timeline timeline `json:"timeline"`
+	Newer    int      `json:"newer"`    // changes after the end of a zoomed timeline
+	Selected span     `json:"selected"` // what the incidents of the choice cover
+
+	Incidents      []incidentRow `json:"incidents"`
+	OlderIncidents int           `json:"olderIncidents"` // that the list has no room for
 
 	Total     int       `json:"total"` // changes in the list
 	Deletions int       `json:"deletions"`
@@ -31,7 +39,7 @@ type view struct {
 	Pages     int       `json:"pages"`
 	Rows      []row     `json:"rows"`
 	Commands  []command `json:"commands"`
-	Serve     *command  `json:"serve"` // nil without a period
+	Serve     *command  `json:"serve"` // nil without a selection
 }
 
 // row is a change in the list.
@@ -53,7 +61,7 @@ func (w *writes) view(c choice, builder commandBuilder) view {
 	if w.about.Namespace != "" {
 		c.namespace = original(w.about.Namespace)
 	}
-	v := view{About: w.about, Known: len(w.all), Timed: w.timed, Rows: []row{}}
+	v := view{About: w.about, Known: len(w.all), Timed: w.timed, Rows: []row{}, Commands: []command{}}
 	w.offer(&v, c.namespace)
 	var passed []*write
 	for i := range w.all {
@@ -69,24 +77,50 @@ func (w *writes) view(c choice, builder commandBuilder) view {
 			window = span{c.x(&w.all[0]), c.x(&w.all[len(w.all)-1]) + 1}
 		}
 	}
-	v.Timeline = newTimeline(&c, window, slices.DeleteFunc(slices.Clone(passed), c.hides), w.colours)
+	drawn := slices.DeleteFunc(slices.Clone(passed), c.hides)
+	v.Timeline = newTimeline(&c, window, drawn, w.colours)
+	v.Newer = len(drawn) - sort.Search(len(drawn), func(i int) bool { return c.x(drawn[i]) >= v.Timeline.span().To })
 
-	shown := c.period
-	if shown == (span{}) {
-		shown = c.window
+	selected := w.withIDs(c.incidents)
+	listed := slices.DeleteFunc(passed, func(one *write) bool { return !c.lists(one, selected) })
+	switch {
+	case len(selected) > 0:
+		v.Selected = w.spanOf(&c, selected...)
+		v.Commands = []command{builder.forIncidents(w, selected)}
+		v.Serve = builder.forStart(w, selected[0].ID())
+	case len(c.incidents) > 0:
+		v.Commands = []command{notice("The selected incident was not found", "It may have left the history. Select another incident.")}
+	case c.period != span{}:
+		// Hiding the controllers only tidies the page, so it must not narrow what the command undoes.
+		selected, v.Commands = builder.forPeriod(w, listed)
+		if period := w.within(&c); len(period) > 0 {
+			v.Serve = builder.forStart(w, firstRevision(&period[0], selected))
+		}
+	default: // in a selection people look for the first write, and otherwise for the last ones
+		slices.Reverse(listed)
 	}
-	listed := slices.DeleteFunc(passed, func(one *write) bool { return !shown.has(c.x(one)) })
-	// Hiding the controllers only tidies the page, so it must not narrow what the commands undo.
-	v.Commands = builder.forPeriod(w, &c, listed)
-	v.Serve = builder.forStart(w, &c)
+	w.listIncidents(&v, &c, selected)
 	withHidden := len(listed)
 	listed = slices.DeleteFunc(listed, c.hides)
 	v.Hidden = withHidden - len(listed)
-	if c.period == (span{}) { // in a period people look for the first write, and otherwise for the last ones
-		slices.Reverse(listed)
-	}
 	v.list(&c, listed)
 	return v
+}
+
+// lists says whether a write is in the selection, or without one in the window.
+func (c *choice) lists(w *write, selected []*undo.Incident) bool {
+	if len(c.incidents) > 0 {
+		return slices.ContainsFunc(w.incidents, func(i *undo.Incident) bool { return slices.Contains(selected, i) })
+	}
+	return cmp.Or(c.period, c.window).has(c.x(w))
+}
+
+// firstRevision returns the revision at which a period begins. A period never cuts an incident.
+func firstRevision(first *write, incidents []*undo.Incident) int64 {
+	if len(incidents) == 0 {
+		return first.Revision
+	}
+	return min(first.Revision, incidents[0].ID())
 }
 
 // list counts changes, and takes the rows of the chosen page.

@@ -6,10 +6,12 @@ package ui
 import (
 	"maps"
 	"net/url"
+	"slices"
 	"testing"
 	"time"
 
 	"keelson.io/keelson/ctl/history"
+	"keelson.io/keelson/undo"
 )
 
 // sample has a write without a time, one by a member whose clock is behind, and one after the revision of the load.
@@ -27,6 +29,8 @@ func sample() *writes {
 	}, about{Newest: 8})
 }
 
+var plainBuilder = commandBuilder{Commands: undo.Commands{Program: "keelsonctl"}}
+
 func viewOf(t *testing.T, all *writes, query string) view {
 	t.Helper()
 	q, err := url.ParseQuery(query)
@@ -37,7 +41,7 @@ func viewOf(t *testing.T, all *writes, query string) view {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return all.view(c, commandBuilder{program: "keelsonctl"})
+	return all.view(c, plainBuilder)
 }
 
 func TestAPeriodIsARangeOfRevisions(t *testing.T) {
@@ -61,7 +65,7 @@ func TestWithoutTimesTheAxisHasRevisions(t *testing.T) {
 // FuzzChoice checks that each URL gives an error or a view of bounded size, whose bars have all listed changes.
 func FuzzChoice(f *testing.F) {
 	for _, seed := range []string{
-		"", "by=manager&page=7", "start=1&end=1125899906842624", "axis=revision&start=4&end=5", "from=2&to=1", "page=-1", `manager="`,
+		"", "by=manager&page=7", "start=1&end=1125899906842624", "axis=revision&start=4&end=5", "from=2&to=1", "page=-1", "incident=3+4", `manager="`,
 	} {
 		f.Add(seed)
 	}
@@ -72,7 +76,7 @@ func FuzzChoice(f *testing.F) {
 		if err != nil {
 			return
 		}
-		v := all.view(c, commandBuilder{program: "keelsonctl"})
+		v := all.view(c, plainBuilder)
 		drawn := 0
 		for _, s := range v.Timeline.Series {
 			for bar := range v.Timeline.Bars {
@@ -94,10 +98,10 @@ func TestAResourceKeepsItsColour(t *testing.T) {
 		}
 		return byName
 	}
-	lines := []string{"update shop services/a", "update shop services/b", "update attic pods/a"}
-	first := script(lines...)
+	lines := []string{"1 kubectl shop services/a", "2 kubectl shop services/b", "3 kubectl attic pods/a"}
+	first := script(t, lines...)
 	first.colours = palette{}.with(first.all)
-	later := script(append(lines, many("update attic limitranges/l%d")...)...)
+	later := script(t, append(lines, slices.Repeat([]string{"4 kubectl attic limitranges/l"}, 5)...)...)
 	later.colours = first.colours.with(later.all)
 	whole := colours(first, "")
 	filtered := colours(first, "namespace=attic")

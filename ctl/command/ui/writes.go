@@ -14,21 +14,21 @@ import (
 
 	"keelson.io/keelson/ctl/history"
 	"keelson.io/keelson/undo"
-	"keelson.io/keelson/undo/nature"
 )
 
 // write is a write with what choices ask about it.
 type write struct {
 	history.Edit
-	*traits
 	resource, name string
 	// filterNamespace is the namespace in which people look for the object. That of a Namespace is the Namespace
 	// itself.
 	filterNamespace string
 	// at is the position on the axis of time. It never falls, so that each period is a range of revisions.
 	at int64
-	// withNamespace says that the deletion of the object's namespace had begun.
-	withNamespace bool
+	// routine says that the object is an Event or a Lease. Those are written all the time, and would hide the others.
+	routine bool
+	// incidents has the incident of the write, if there is one.
+	incidents []*undo.Incident
 }
 
 // writes are those of one load, in the order of their revisions. They do not change.
@@ -38,21 +38,16 @@ type writes struct {
 	about about
 	// colours has the number of each resource's and each manager's colour.
 	colours palette
-	// late has the resources whose histories begin after that of the others.
-	late history.Short
+	// incidents are from the oldest.
+	incidents []*undo.Incident
 }
 
-// objectID is the name of an object, with its resource and its namespace.
-type objectID struct{ namespace, object string }
-
-// newWrites sorts edits, and gives each its position in time and its traits.
+// newWrites sorts edits, and gives each its position in time.
 func newWrites(edits []history.Edit, a about) *writes {
 	slices.SortFunc(edits, compareEdits)
 	w := &writes{all: make([]write, 0, len(edits)), about: a}
 	at := int64(0)
 	timeless := 0
-	isEnding := map[string]bool{} // by namespace
-	objects := map[objectID]*traits{}
 	if first := slices.IndexFunc(edits, func(e history.Edit) bool { return !e.Time.IsZero() }); first >= 0 {
 		at = edits[first].Time.UnixMilli()
 		w.timed = true
@@ -68,17 +63,11 @@ func newWrites(edits []history.Edit, a about) *writes {
 		}
 		one := write{Edit: e, filterNamespace: e.Namespace, at: at}
 		one.resource, one.name, _ = strings.Cut(e.Object, "/")
-		if one.resource == namespaces {
+		if one.resource == undo.Namespaces {
 			one.filterNamespace = one.name
-			isEnding[one.name] = e.Terminating
 		}
-		one.withNamespace = isEnding[e.Namespace]
-		id := objectID{e.Namespace, e.Object}
-		if one.traits = objects[id]; one.traits == nil {
-			one.traits = newTraits(one.resource)
-			objects[id] = one.traits
-		}
-		one.note(&one)
+		plural, group, _ := strings.Cut(one.resource, ".")
+		one.routine = history.IsEventOrLease(group, plural)
 		w.all = append(w.all, one)
 	}
 	if w.timed && timeless > 0 {
@@ -105,38 +94,10 @@ func (w *writes) find(e history.Edit) *write {
 	return &w.all[i]
 }
 
-// from returns the writes from the revision of one on.
-func (w *writes) from(first *write) []write {
-	i, _ := slices.BinarySearchFunc(w.all, first.Revision, func(a write, revision int64) int { return cmp.Compare(a.Revision, revision) })
-	return w.all[i:]
-}
-
-// of returns all writes under the name of one.
-func (w *writes) of(one *write) (all []*write) {
-	for i := range w.all {
-		if w.all[i].traits == one.traits {
-			all = append(all, &w.all[i])
-		}
-	}
-	return all
-}
-
-// begins returns the first revision to which an undo can take the objects of a resource.
-func (w *writes) begins(resource string) int64 { return max(w.about.Oldest, w.late[resource].Oldest) }
-
-// isTooOld says whether the history begins after a write. It is only known because its version has lasted.
-func (w *writes) isTooOld(one *write) bool { return one.Revision <= w.begins(one.resource) }
-
-// crowdedAt returns the resources for whose lost versions an undo to a revision would stop.
-func (w *writes) crowdedAt(revision int64) (resources []string) {
-	for resource, period := range w.late {
-		plural, group, _ := strings.Cut(resource, ".")
-		if period.Crowded != "" && period.Oldest > revision && new(undo.Scope).Needs(group, plural) {
-			resources = append(resources, resource)
-		}
-	}
-	slices.Sort(resources)
-	return resources
+// at returns the first write of a revision that has one.
+func (w *writes) at(revision int64) *write {
+	i, _ := slices.BinarySearchFunc(w.all, revision, func(a write, revision int64) int { return cmp.Compare(a.Revision, revision) })
+	return &w.all[i]
 }
 
 // within returns the writes of the chosen period, whatever the filters are.
@@ -146,13 +107,6 @@ func (w *writes) within(c *choice) []write {
 }
 
 func (w *write) deletes() bool { return w.Operation == "delete" }
-
-// removes says whether a write is a step of a deletion. With finalizers, that begins with an update.
-func (w *write) removes() bool { return w.deletes() || w.Terminating }
-
-func (w *write) target() undo.Target { return undo.Target{Resource: w.resource, Name: w.name} }
-
-func (w *write) byKubernetes() bool { return onlyBy(&w.Edit, nature.IsKubernetes) }
 
 // printable says whether a reader sees every character of a text.
 func printable(text string) bool {

@@ -11,15 +11,29 @@
  * @typedef {{axis: 'time' | 'revision', start: number, step: number, bars: number, series: Series[]}} Timeline
  * @typedef {{revision: number, time: number, approximate: boolean, x: number, operation: string, namespace: string,
  *   object: string, manager: string, fields: string, release: string}} Row
- * @typedef {{title: string, line: string, note: string}} Command
+ * @typedef {{title: string, line: string, note: string, plan: string}} Command
+ * @typedef {{id: number, time: number, namespaces: string, by: string, what: string, selected: boolean}} IncidentRow
  * @typedef {{about: About, known: number, timed: boolean, namespaces: string[], resources: string[], managers: string[],
  *   timeline: Timeline, total: number, deletions: number, hidden: number, page: number, pages: number, rows: Row[],
+ *   newer: number, selected: {from: number, to: number}, incidents: IncidentRow[], olderIncidents: number,
  *   commands: Command[], serve: Command | null}} View
- * @typedef {{row: Row, diff: string, problem: string, warnings: string[] | null, commands: Command[] | null}} Change
+ * @typedef {{row: Row, diff: string, problem: string, warnings: string[] | null, commands: Command[]}} Change
+ * @typedef {{namespace: string, object: string, result: string, reason: string, needsLook: boolean, diff: string}} StepRow
+ * @typedef {{revision: number, steps: StepRow[], problem: string, warnings: string[] | null, notes: string[] | null,
+ *   commands: Command[] | null}} Plan
  */
 
 /** @type {Map<string, AbortController>} */
 const running = new Map();
+
+/**
+ * Makes the running question to a route return null, and says whether there was one.
+ * @param {string} route
+ */
+export function cancel(route) {
+  running.get(route)?.abort();
+  return running.has(route);
+}
 
 /**
  * Asks the server. A later question to the same route takes the place of this one, which then returns null.
@@ -28,7 +42,7 @@ const running = new Map();
  * @returns {Promise<any>}
  */
 export async function ask(route, query = new URLSearchParams()) {
-  running.get(route)?.abort();
+  cancel(route);
   const request = new AbortController();
   running.set(route, request);
   document.body.ariaBusy = 'true';

@@ -52,10 +52,30 @@ export function noteChange(write) {
   history.replaceState(null, '', `#${changed(changes)}`);
 }
 
-export const noPeriod = {from: '', to: ''};
+export const noPeriod = {from: '', to: '', incident: ''};
 export const noZoom = {start: '', end: ''};
 
-export function zoomToPeriod() {
-  const chosen = period();
-  if (chosen) choose({start: chosen.from, end: chosen.to});
+/**
+ * Changes what the timeline shows. The open change stays.
+ * @param {{start: string | number, end: string | number}} window
+ */
+export function zoom(window) {
+  location.hash = changed({page: '', ...window});
+}
+
+/** @type {Period | null} */
+let ofIncidents = null;
+
+/** @param {import('./api.js').View} view */
+export function noteIncidents({selected, timeline: {step}}) {
+  const bars = {from: Math.floor(selected.from / step) * step, to: Math.ceil(selected.to / step) * step};
+  ofIncidents = selected.to ? bars : null;
+}
+
+/** Returns the period, or the bars of the selected incidents. */
+export const selection = () => period() ?? ofIncidents;
+
+export function zoomToSelection() {
+  const chosen = selection();
+  if (chosen) zoom({start: chosen.from, end: chosen.to});
 }

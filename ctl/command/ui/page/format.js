@@ -49,6 +49,6 @@ export function stepText({axis, step}) {
   if (axis === 'revision') return count(step, 'revision');
   /** @type {[number, string][]} */
   const units = [[86400000, 'day'], [3600000, 'hour'], [60000, 'minute'], [1000, 'second']];
-  const [size, unit] = units.find(([size]) => size <= step) ?? [1, 'millisecond'];
-  return count(step / size, unit);
+  const [size, unit] = units.find(([size]) => size <= step) ?? [];
+  return size && unit ? count(step / size, unit) : `${step} ms`;
 }

@@ -4,10 +4,12 @@
 
 // The list of changes, one page at a time.
 
+import {cancel} from './api.js';
 import {showChange} from './change.js';
-import {choose, current, noPeriod, noteChange, openChange, period} from './choice.js';
+import {choose, current, noPeriod, noteChange, openChange, period, selection} from './choice.js';
 import {byId, control, element} from './dom.js';
 import {count, number, periodText, timeOf, today} from './format.js';
+import {showSelection} from './undo.js';
 
 const rows = byId('rows');
 
@@ -18,9 +20,9 @@ export function showList(view) {
   byId('period').textContent = [
     view.deletions > 0 && `with ${count(view.deletions, 'deletion')}`,
     chosen && periodText(view.timeline, chosen),
-    chosen ? 'oldest first' : 'newest first',
+    selection() ? 'oldest first' : 'newest first',
   ].filter(Boolean).join(' · ');
-  byId('clear').hidden = !chosen;
+  byId('clear').hidden = !chosen && !current().has('incident');
   byId('unhide').hidden = view.hidden === 0;
   byId('unhide').textContent = `Show ${count(view.hidden, 'hidden write')} of controllers`;
 
@@ -45,8 +47,7 @@ export function showList(view) {
  */
 function showOpenChange(view) {
   const open = openChange();
-  byId('change').hidden = !open;
-  if (!open) return;
+  if (!open) return hideChange();
   const index = view.rows.findIndex((row) => row.revision === open.revision && row.namespace === open.namespace && row.object === open.object);
   showChange(open, view.timeline);
   if (index >= 0) markRow(rows.children[index]);
@@ -102,9 +103,15 @@ function objectCell({object, release, fields}) {
   return made;
 }
 
+function hideChange() {
+  cancel('change');
+  byId('change').hidden = true;
+  showSelection();
+}
+
 function closeChange() {
   noteChange(null);
-  byId('change').hidden = true;
+  hideChange();
   const row = /** @type {HTMLElement | null} */ (rows.querySelector('[aria-current]'));
   row?.removeAttribute('aria-current');
   return row;

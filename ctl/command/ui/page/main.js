@@ -5,14 +5,15 @@
 // Asks for the view of each choice, and hands it to the parts of the page.
 
 import {ask} from './api.js';
-import {choose, current, noZoom, period} from './choice.js';
-import {commandElement} from './commands.js';
-import {byId, control, element, warningElements} from './dom.js';
+import {current, noteIncidents, noZoom, zoom} from './choice.js';
+import {byId, control, warningElements} from './dom.js';
 import {showFilters} from './filters.js';
 import {clock, localTimes} from './format.js';
+import {showIncidents} from './incidents.js';
 import {showLegend} from './legend.js';
 import {showList} from './list.js';
 import {showTimeline} from './timeline.js';
+import {setSelection, showUndo} from './undo.js';
 
 /** @param {string} text or nothing */
 function showError(text) {
@@ -34,33 +35,23 @@ function showAbout(about) {
   byId('warnings').replaceChildren(...warningElements(about.warnings));
 }
 
-/** @param {import('./api.js').View} view */
-function showCommands(view) {
-  const hint = period() && view.total + view.hidden > 0
-    ? 'An undo skips these changes, because they come from controllers, record live state (such as Nodes), or belong to finished runs. ' +
-      'Choose a change to see its command, or why it has none.'
-    : 'To get an undo command, drag over the timeline to choose a period, or choose a manager. ' +
-      'Choose a change to see its diff. The arrow keys work in the timeline (also with Shift) and in the list.';
-  const undoing = view.commands.length > 0 ? view.commands.map(commandElement) : [element('p', 'empty', hint)];
-  byId('period-commands').replaceChildren(...undoing, ...(view.serve ? [commandElement(view.serve)] : []));
-}
-
 async function refresh() {
   try {
     /** @type {import('./api.js').View | null} */
     const view = await ask('view', current());
     if (!view) return;
     showError('');
+    noteIncidents(view);
+    setSelection(view);
     showAbout(view.about);
     showFilters(view);
     showTimeline(view.timeline);
     showLegend(view);
+    showIncidents(view);
     showList(view);
-    showCommands(view);
   } catch (error) {
     showError(/** @type {Error} */ (error).message);
-    // They belong to an earlier choice.
-    byId('period-commands').replaceChildren();
+    showUndo([]); // the command belongs to an earlier choice
   }
 }
 
@@ -88,7 +79,7 @@ function isReloaded() {
 }
 
 // A zoom would hide the new writes.
-byId('load').onclick = () => loadNewer(() => current().has('end') && choose(noZoom));
+byId('load').onclick = () => loadNewer(() => current().has('end') && zoom(noZoom));
 addEventListener('hashchange', refresh);
 // A load may take many seconds, so the page first shows the writes that are known.
 await refresh();

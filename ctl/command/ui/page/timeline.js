@@ -4,7 +4,7 @@
 
 // The chart: stacked bars, with writes above the line and deletions below it. Pointer and keys choose a period.
 
-import {choose, noPeriod, period, zoomToPeriod} from './choice.js';
+import {choose, noPeriod, selection, zoomToSelection} from './choice.js';
 import {byId} from './dom.js';
 import {clock, day, number, stepText} from './format.js';
 import {colour, colourOf, showTip} from './legend.js';
@@ -30,14 +30,14 @@ const barAt = (x) => Math.max(0, Math.min(shown.bars - 1, Math.floor((x - shown.
  * @param {number} b
  */
 function chooseBars(a, b) {
-  choose({from: startOf(Math.min(a, b)), to: startOf(Math.max(a, b) + 1)});
+  choose({incident: '', from: startOf(Math.min(a, b)), to: startOf(Math.max(a, b) + 1)});
   markPeriod();
 }
 
 /** @param {import('./api.js').Timeline} timeline */
 export function showTimeline(timeline) {
   shown = timeline;
-  byId('scale').textContent = `Writes are above the line, deletions below. A bar is ${stepText(timeline)}.`;
+  byId('scale').textContent = `Deletions point down. A bar is ${stepText(timeline)}.`;
   draw();
 }
 
@@ -97,7 +97,7 @@ function drawZero(drawn) {
 }
 
 function markPeriod() {
-  const chosen = period() ?? {from: 0, to: 0};
+  const chosen = selection() ?? {from: 0, to: 0};
   const [left, right] = [chosen.from, chosen.to].map((x) => Math.max(0, Math.min(plot.over.clientWidth, plot.valToPos(x, 'x'))));
   plot.setSelect({left, width: right - left, top: 0, height: right > left ? plot.over.clientHeight : 0}, false);
 }
@@ -125,7 +125,7 @@ let anchor = 0;
 /** @param {KeyboardEvent} event */
 chart.onkeydown = (event) => {
   if (!plot || event.altKey || event.ctrlKey || event.metaKey) return;
-  const chosen = period();
+  const chosen = selection();
   const [first, last] = chosen ? [barAt(chosen.from), barAt(chosen.to - 1)] : [shown.bars, shown.bars];
   if (anchor !== last) anchor = first;
   const moving = anchor === first ? last : first;
@@ -135,7 +135,7 @@ chart.onkeydown = (event) => {
     const bar = barAt(startOf(targets[event.key]));
     if (!event.shiftKey || !chosen) anchor = bar;
     chooseBars(anchor, bar);
-  } else if (event.key === 'Enter') zoomToPeriod();
+  } else if (event.key === 'Enter') zoomToSelection();
   else if (event.key === 'Escape') choose(noPeriod);
   else return;
   event.preventDefault();
