@@ -42,10 +42,10 @@ type skip struct {
 	isKept bool
 }
 
-// Spares says whether a wide command leaves an object of some nature alone, because nobody has declared it. A program's
+// spares says whether a wide command leaves an object of some nature alone, because nobody has declared it. A program's
 // Secret or ConfigMap is only spared a change: if it is missing, nothing newer is overwritten. And who names a field
 // manager has said that this program's writes to them are wrong.
-func (s *Scope) Spares(action Action, resource string, n nature.Nature) bool {
+func (s *Scope) spares(action Action, resource string, n nature.Nature) bool {
 	isData := resource == Secrets || resource == ConfigMaps
 	if n == nature.Unproven && isData {
 		return action != Create && s.Manager == ""
@@ -114,7 +114,7 @@ func (p *planner) whyOnlyOnRequest(c *creation) skip {
 // staysDeletedRecord says whether an object is a record whose end a controller may have decided. None has if it went
 // with its namespace, its CRD or an owner that comes back. A retained PV comes back if somebody has deployed it.
 func (p *planner) staysDeletedRecord(c *creation) bool {
-	if !p.Spares(Create, c.Resource(), c.nature) || p.lists(c.KeyHistory) {
+	if !p.spares(Create, c.Resource(), c.nature) || p.lists(c.KeyHistory) {
 		return false
 	}
 	if c.Is(PVs) && IsRetained(c.object) && nature.IsDeployed(c.object) {
@@ -223,7 +223,7 @@ func (p *planner) isDeletedAgainLater(d *deletion) bool {
 // whyNotChanged says why an object that differs from the point in time stays as it is.
 func (p *planner) whyNotChanged(c *change) skip {
 	isWanted := p.wants(c.KeyHistory) || (c.Action == Revert && p.hasChosen(c.KeyHistory))
-	if !isWanted && !p.lists(c.KeyHistory) && p.Spares(c.Action, c.Resource(), c.nature) {
+	if !isWanted && !p.lists(c.KeyHistory) && p.spares(c.Action, c.Resource(), c.nature) {
 		return spared(c.nature)
 	}
 	if c.now == nil {

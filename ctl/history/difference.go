@@ -10,7 +10,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/render"
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/registry"
@@ -64,12 +63,9 @@ func Describe(key registry.Key, e *Edit, before, after []byte) Details {
 }
 
 func describe(key registry.Key, e *Edit, before, after *state) Details {
-	d := Details{
-		ByController: IsEventOrLease(key.Group, key.Resource),
-		HasBefore:    before.value != nil, WasTerminating: before.isTerminating(), Terminating: after.isTerminating(),
-	}
+	d := Details{ByController: IsEventOrLease(key.Group, key.Resource), Terminating: after.isTerminating()}
 	// A deletion ends each Pod and each Job, so the version before it says more.
-	beginsDeletion := !d.WasTerminating && (d.Terminating || e.Operation == "delete")
+	beginsDeletion := d.Terminating && !before.isTerminating()
 	subject := after
 	if e.Operation == "delete" || (beginsDeletion && before.Metadata() != nil) {
 		subject = before
@@ -78,11 +74,6 @@ func describe(key registry.Key, e *Edit, before, after *state) Details {
 	if object == nil { // what can't be read may be the mistake
 		return d
 	}
-	d.Nature = nature.Of(key.Group, key.Resource, object)
-	if d.Nature == nature.Declared && !subject.isTerminating() && (beginsDeletion || after.isLast) {
-		d.Finished = hasFinished(key, subject)
-	}
-	d.GrantsAccess = nature.GrantsAccess(key.Group, key.Resource, object)
 	_, d.Release = nature.HelmRelease(object)
 	w := nature.Write{Group: key.Group, Resource: key.Resource, Object: object, Creates: e.Operation == "create"}
 	w.Managers, w.Unnamed = e.NamedManagers()
@@ -98,19 +89,8 @@ func describe(key registry.Key, e *Edit, before, after *state) Details {
 		}
 		// Without the subresource, the status is a field like any other.
 		hasSubresource := slices.ContainsFunc(after.entries, func(e metadata.Entry) bool { return e.Subresource == status })
-		d.StatusOnly = hasSubresource && d.Summary == status
+		d.ByController = d.ByController || (hasSubresource && d.Summary == status)
 	}
-	d.ByController = d.ByController || d.StatusOnly || w.ByControlPlane()
+	d.ByController = d.ByController || w.ByControlPlane()
 	return d
-}
-
-// hasFinished says whether an object has run to its end. That takes the whole object, so other types are not decoded.
-func hasFinished(k registry.Key, s *state) bool {
-	resource := cli.ResourceName(k.Group, k.Resource)
-	mayRun := resource == "jobs.batch" || resource == undo.Pods || nature.OfResource(k.Group, k.Resource) == nature.Custom
-	if !mayRun || s.Content() == nil {
-		return false
-	}
-	reason := manifest.LeftOut(s.Content())
-	return reason == manifest.Finished || reason == manifest.Taken
 }

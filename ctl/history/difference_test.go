@@ -96,7 +96,7 @@ func TestWhatIsByAController(t *testing.T) {
 		}
 	}
 	for name, d := range mistakes {
-		if got := d.details(t); got.ByController || got.StatusOnly || got.Summary != d.changed {
+		if got := d.details(t); got.ByController || got.Summary != d.changed {
 			t.Errorf("%s would be hidden, or lacks its field: %+v", name, got)
 		}
 	}

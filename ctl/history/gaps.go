@@ -52,12 +52,8 @@ func (o *Reader) CheckHistory(ctx context.Context, since versions.Moment) (Short
 	}
 	var last, inexact part // whose history begins last, and whose times are not known
 	short := Short{}
-	o.Late = Short{}
 	for _, resource := range slices.Sorted(maps.Keys(periods)) {
 		p := periods[resource]
-		if p.Oldest > first.Oldest && p.Resource != nil {
-			o.Late[resource] = p.Period
-		}
 		isBesideOthers := p.Oldest > first.Oldest && p.Name == ""
 		switch {
 		case p.Covered():

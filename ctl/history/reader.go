@@ -41,9 +41,6 @@ type Reader struct {
 	From   source.Opened
 	Source versions.Source
 
-	// Late has the resources whose histories begin later than the others, as of the last CheckHistory.
-	Late Short
-
 	definitions []crd // once they are read
 
 	periods map[string]part // that were read since the last CheckHistory, by resource

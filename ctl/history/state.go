@@ -18,7 +18,6 @@ type state struct {
 	entries []metadata.Entry // the managed fields; nil if the object can't be read
 	err     error            // why it can't
 	match   match
-	isLast  bool // no later write is known
 
 	decodedMetadata *metav1.PartialObjectMetadata
 	decodedContent  *unstructured.Unstructured

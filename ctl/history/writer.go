@@ -14,7 +14,6 @@ import (
 	"keelson.io/keelson/ctl/versions"
 	metadata "keelson.io/keelson/registry/object"
 	"keelson.io/keelson/registry/object/manifest"
-	"keelson.io/keelson/undo/nature"
 )
 
 // Edit is a write of an object.
@@ -38,20 +37,8 @@ type Edit struct {
 type Details struct {
 	Summary      string // the changed fields
 	Release      string // of Helm
-	StatusOnly   bool
-	ByController bool // a status, an Event, a Lease, or the routine work of the control plane
-
-	// Nature is that of the object, before its deletion began. It is nature.Custom if the object can't be read.
-	Nature nature.Nature
-	// Finished says that the object has run, as a Job, and would run again. It is only set for the last write of an
-	// object, and for the write that begins its deletion.
-	Finished bool
-	// GrantsAccess says that the object is a role, a binding or a token.
-	GrantsAccess bool
-	// WasTerminating and Terminating say that the deletion of the object had begun before the write, and after it.
-	WasTerminating, Terminating bool
-	// HasBefore says that the source has the content from before the write.
-	HasBefore bool
+	ByController bool   // a status, an Event, a Lease, or the routine work of the control plane
+	Terminating  bool   // the object still exists after the write, but its deletion has begun
 }
 
 // either separates the names of managers if any one of them may have written.

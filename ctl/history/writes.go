@@ -161,7 +161,6 @@ func (p *pairing) add(v versions.Version) error {
 	w := editOf(v)
 	after := newState(v.Value)
 	after.match = p.Labels.match(v.Value)
-	after.isLast = v.Next == 0
 	if next := (versionID{v.Key, v.Next}); v.Next != 0 {
 		if pending, ok := p.waiting[next]; ok {
 			delete(p.waiting, next)

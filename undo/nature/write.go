@@ -60,15 +60,6 @@ func IsControlPlane(manager string) bool {
 	return IsKubernetes(manager) || slices.Contains(others, manager) || strings.HasPrefix(manager, "api-priority-and-fairness-config-")
 }
 
-// GrantsAccess says whether an object is a role, a binding or a token.
-func GrantsAccess(group, resource string, o metav1.Object) bool {
-	if group == "" && resource == "secrets" {
-		_, isForAccount := o.GetAnnotations()["kubernetes.io/service-account.name"]
-		return isForAccount || strings.HasPrefix(o.GetName(), "bootstrap-token-")
-	}
-	return group == "rbac.authorization.k8s.io"
-}
-
 // HelmRelease returns the Helm release to which an object belongs. The name is empty if there is no such release.
 func HelmRelease(o metav1.Object) (namespace, name string) {
 	if labels := o.GetLabels(); labels["owner"] == "helm" { // the record of a release
