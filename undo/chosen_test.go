@@ -161,6 +161,7 @@ func TestPause(t *testing.T) {
 	})
 }
 
+// The parent checks the health of its child, so it can't be ready before that child is resumed.
 func TestResume(t *testing.T) {
 	const paused = " by=keelsonctl-pause:5@9 {spec: {suspend: true}}"
 	plan := planOfChosen("", slices.Concat(fluxIsReady, []string{
@@ -170,7 +171,7 @@ func TestResume(t *testing.T) {
 	}))
 	want := []string{
 		"flux reconcile source git git -n flux", "kubectl patch " + Kustomizations + "/root",
-		"kubectl wait " + Kustomizations + "/root -n flux --for=condition=Healthy=Unknown", // it can't be ready before its child
+		"kubectl wait " + Kustomizations + "/root -n flux --for=condition=Healthy=Unknown",
 		"kubectl patch " + Kustomizations + "/apps", "kubectl wait " + Kustomizations + "/apps -n flux --for=condition=Ready",
 	}
 	if got := plan.StepsToResume(); !slices.EqualFunc(got, want, strings.HasPrefix) {

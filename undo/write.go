@@ -143,7 +143,7 @@ func NewWrite(s *Stored) *Write {
 
 // matters says whether a write may belong to an incident, or may tell where another write belongs.
 func (w *Write) matters() bool {
-	isNeeded := w.effect == beginsDeletion || w.isRemoval || w.record != nil || w.deployer != nil || w.scales != nil
+	isNeeded := w.deletes() || w.record != nil || w.deployer != nil || w.scales != nil
 	return isNeeded || !w.isRoutine || undoOf(w.manager) != ""
 }
 
