@@ -32,7 +32,7 @@ var programs = []tools.Package{
 	tools.Kubernetes,
 	{Specs: tools.Kubernetes.Specs, Programs: []string{"kubelet", "kubeadm", "kube-proxy"}},
 	tools.MinIO,
-	{Specs: []string{"kubernetes-helm=4.2.0"}, Programs: []string{"helm"}},
+	tools.Helm,
 }
 
 // machine is the computer that runs the tests.

@@ -27,6 +27,7 @@ var (
 		Specs:    []string{"kubernetes-server=1.34.3", "kubernetes-client=1.34.3"},
 		Programs: []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl"},
 	}
+	Helm  = Package{Specs: []string{"kubernetes-helm=4.2.0"}, Programs: []string{"helm"}}
 	MinIO = Package{Specs: []string{"minio-server=2025.01.20.14.49.07"}, Programs: []string{"minio"}}
 )
 
