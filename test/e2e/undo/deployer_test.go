@@ -23,13 +23,6 @@ const (
 	fluxFinalizer = "finalizers.fluxcd.io"
 )
 
-func helmReleaseCRD() object {
-	crd := newCRD("HelmRelease", fluxGroup, anyFields)
-	version := item(field[[]any](crd, "spec.versions")[0])
-	merge(version.Object, parse("{subresources: {status: {}}, schema: {openAPIV3Schema: {properties: {status: %s}}}}", anyFields).Object)
-	return crd
-}
-
 // deployedBy returns the objects of a HelmRelease's release. The first one has the password.
 func deployedBy(release key) []key {
 	return []key{{secrets, release.namespace, release.name}, {pvcs, release.namespace, release.name}, {deployments, release.namespace, release.name}}
@@ -50,10 +43,15 @@ func (s *seed) installDeployer(name, policy string) {
 		s.as(fluxManager).create(o)
 	}
 	s.roles[release] = declared
-	s.as(creator).create(manifest(fluxGroup+"/v1", "HelmRelease", release, "spec: {chart: cache, suspend: true}"))
-	s.as(fluxManager).patch(release, parse("{metadata: {finalizers: [%s]}}", fluxFinalizer))
-	s.as(fluxManager).patch(release, parse("{status: {installed: true}}"), "status")
-	s.as("flux").patch(release, parse("{spec: {suspend: null}}"))
+	createHelmRelease(s.as, release)
+}
+
+// createHelmRelease makes the HelmRelease of objects that are installed already.
+func createHelmRelease(as func(manager string) *writer, release key) {
+	as(creator).create(manifest(fluxGroup+"/v1", "HelmRelease", release, "spec: {chart: cache, suspend: true}"))
+	as(fluxManager).patch(release, parse("{metadata: {finalizers: [%s]}}", fluxFinalizer))
+	as(fluxManager).patch(release, parse("{status: {installed: true}}"), "status")
+	as("flux").patch(release, parse("{spec: {suspend: null}}"))
 }
 
 // reconcileDeployers goes on after an error, which is often that of a namespace that is being deleted.
@@ -69,7 +67,7 @@ func (o *operator) reconcileDeployers(ctx context.Context) error {
 }
 
 func (o *operator) reconcileDeployer(ctx context.Context, k key) error {
-	flux := &writer{plane: o.plane}
+	flux := &writer{plane: o.plane, manager: fluxManager}
 	password := deployedBy(k)[0]
 	_, errPassword := flux.resource(password).Get(ctx, password.name, metav1.GetOptions{})
 	release, err := flux.resource(k).Get(ctx, k.name, metav1.GetOptions{}) // afterwards, so that both were true at once
@@ -79,10 +77,8 @@ func (o *operator) reconcileDeployer(ctx context.Context, k key) error {
 	isSuspended := field[bool](release, "spec.suspend")
 	switch {
 	case release.GetDeletionTimestamp() != nil:
-		for _, deployed := range deployedBy(k) {
-			if !isSuspended {
-				err = errors.Join(err, unlessMissing(flux.resource(deployed).Delete(ctx, deployed.name, metav1.DeleteOptions{})))
-			}
+		if !isSuspended {
+			err = uninstall(ctx, flux, k)
 		}
 		if err == nil {
 			_, err = flux.resource(k).Patch(ctx, k.name, types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{})
@@ -92,6 +88,16 @@ func (o *operator) reconcileDeployer(ctx context.Context, k key) error {
 		_, err = flux.resource(password).Apply(ctx, password.name, generated, metav1.ApplyOptions{FieldManager: fluxManager, Force: true})
 	}
 	return unlessMissing(err)
+}
+
+// uninstall deletes the objects of a release. If the release has a record, that is marked first and deleted last.
+func uninstall(ctx context.Context, flux *writer, release key) error {
+	record := key{secrets, release.namespace, "sh.helm.release.v1." + release.name + ".v1"}
+	err := unlessMissing(flux.tryPatch(ctx, record, parse("{metadata: {labels: {status: uninstalling}}}")))
+	for _, k := range append(deployedBy(release), record) {
+		err = errors.Join(err, flux.tryDelete(ctx, k))
+	}
+	return err
 }
 
 func unlessMissing(err error) error {

@@ -5,6 +5,7 @@ package undo
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"path"
@@ -125,6 +126,14 @@ func newCRD(kind, group, spec string) object {
 		strings.ToLower(kind), group, kind, spec)
 }
 
+// newCRDWithStatus allows any spec and any status, which is a subresource.
+func newCRDWithStatus(kind, group string) object {
+	crd := newCRD(kind, group, anyFields)
+	version := item(field[[]any](crd, "spec.versions")[0])
+	merge(version.Object, parse("{subresources: {status: {}}, schema: {openAPIV3Schema: {properties: {status: %s}}}}", anyFields).Object)
+	return crd
+}
+
 // writer is one field manager.
 type writer struct {
 	t       *testing.T
@@ -157,10 +166,29 @@ func (w *writer) apply(o object) (made object) {
 
 func (w *writer) patch(k key, patch object, subresource ...string) {
 	w.t.Helper()
+	must(w.t, w.tryPatch(w.t.Context(), k, patch, subresource...))
+}
+
+// tryPatch is patch for a program, which retries in its next pass.
+func (w *writer) tryPatch(ctx context.Context, k key, patch object, subresource ...string) error {
 	data, err := json.Marshal(patch.Object)
-	must(w.t, err)
-	_, err = w.resource(k).Patch(w.t.Context(), k.name, types.MergePatchType, data, metav1.PatchOptions{FieldManager: w.manager}, subresource...)
-	must(w.t, err)
+	if err == nil {
+		_, err = w.resource(k).Patch(ctx, k.name, types.MergePatchType, data, metav1.PatchOptions{FieldManager: w.manager}, subresource...)
+	}
+	return err
+}
+
+// tryCreate leaves an object alone that exists.
+func (w *writer) tryCreate(ctx context.Context, o object) error {
+	_, err := w.resource(keyOf(o)).Create(ctx, o, metav1.CreateOptions{FieldManager: w.manager})
+	if apierrors.IsAlreadyExists(err) {
+		return nil
+	}
+	return err
+}
+
+func (w *writer) tryDelete(ctx context.Context, k key) error {
+	return unlessMissing(w.resource(k).Delete(ctx, k.name, metav1.DeleteOptions{}))
 }
 
 func (w *writer) delete(keys ...key) {

@@ -47,6 +47,7 @@ type plane struct {
 	store    *clientv3.Client
 	tool     string // keelsonctl
 	kubectl  string
+	helm     string // empty unless a test has looked for it and found it
 	dir      string
 	backups  string
 	hook     *hook
@@ -71,7 +72,12 @@ func must(t *testing.T, err error) {
 // await looks at a condition until it returns nil.
 func await(t *testing.T, what string, condition func() error) {
 	t.Helper()
-	for deadline := time.Now().Add(stepTimeout); ; time.Sleep(pollEvery) {
+	awaitWithin(t, stepTimeout, what, condition)
+}
+
+func awaitWithin(t *testing.T, timeout time.Duration, what string, condition func() error) {
+	t.Helper()
+	for deadline := time.Now().Add(timeout); ; time.Sleep(pollEvery) {
 		err := condition()
 		if err == nil {
 			return
@@ -159,15 +165,15 @@ func (p *plane) connect(t *testing.T) {
 	}
 }
 
-// age gives the cluster a past, and what all bundles rely on.
-func (p *plane) age(t *testing.T) {
+// age gives the cluster a past, and what all bundles rely on. A test may add CRDs of its own.
+func (p *plane) age(t *testing.T, moreCRDs ...object) {
 	t.Helper()
 	p.hook = serveHook(t, p)
 	admin := &writer{t: t, plane: p, manager: "kubectl-create"}
 	// The garbage collector looks for new resources at its start, and then twice a minute. So owners and dependents
 	// are of kinds that all seeds share.
 	must(t, p.cluster.StopControllers(t.Context()))
-	shared := []object{helmReleaseCRD()}
+	shared := append(moreCRDs, newCRDWithStatus("HelmRelease", fluxGroup))
 	for _, kind := range []string{"Database", "Allocation", "Release", "Secret", "Lease"} {
 		shared = append(shared, newCRD(kind, sharedGroup, anyFields))
 	}
