@@ -222,6 +222,7 @@ integration-kubernetes:
 	$(INSTALLED) . $(call only,$(INTEGRATION_E2E))
 integration-undo:
 	$(INSTALLED) ./undo -seeds 8 -noisy 8 -owners 8
+	$(INSTALLED) ./undo $(call only,TestMistakes)
 	$(INSTALLED) ./cmd/demo
 	$(TEST) -short $(LONG) ./test/docs -run "$$(echo $(INTEGRATION_DOCS:%=TestDocs/%) | tr ' ' '|')"
 integration-processes:

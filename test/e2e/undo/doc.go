@@ -1,7 +1,9 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package undo is the oracle of undelete and revert. It has only tests.
+// Package undo has only tests. TestUndo is the oracle of undelete and revert, and TestMistakes judges the command undo.
+//
+// # TestUndo
 //
 // One real control plane runs on an aged store (plane_test.go). A seed installs a bundle (bundle_test.go) with a
 // webhook (hook_test.go), files on its volumes, and an operator that runs throughout (operator_test.go). That renews
@@ -59,4 +61,25 @@
 //
 // The oracle does not cover aggregated APIs, encryption, several members, a real CSI driver, an interrupted
 // command, --restore-status, --until, -l, or the prune of what a hidden deployer has deployed.
+//
+// # TestMistakes
+//
+// The test makes over thirty ordinary mistakes (mistakes_test.go): with kubectl (mistakes_kubectl_test.go), Helm
+// (mistakes_helm_test.go), a stand-in for Flux (mistakes_flux_test.go, kustomize_test.go) and an operator
+// (mistakes_operator_test.go). Each has a namespace of its own, called a site (site_test.go), in which other programs
+// keep writing (site_busy_test.go).
+//
+// A mistake must be exactly one row of the list. The test then undoes that row, and pastes the printed commands that
+// ask for the expected consents (site_undo_test.go). Nothing may be written before those are given. Then the exit
+// code must be 0, and the declared fields, passwords and disks must be as before (site_state_test.go). Two mistakes
+// can't be undone, so the command must exit with 1 and name what is left.
+//
+// A proxy kills the swap of disks after each of its writes, and a second run must finish it (mistakes_swap_test.go).
+//
+//	go test ./undo -run TestMistakes                  the flags of TestUndo skip this test
+//	go test ./undo -run TestMistakes -short           a third of the mistakes, and one kill
+//	go test ./undo -run TestMistakes/bad-commit -v    prints each command with its output
+//
+// Helm comes from the PATH or through micromamba. Without either, its mistakes are skipped. The test does not cover
+// Argo CD, the upgrade of a HelmRelease, or the questions on a terminal.
 package undo

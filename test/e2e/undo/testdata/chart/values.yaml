@@ -1,0 +1,5 @@
+image: shop:1
+mode: safe
+disk: true
+settings: true
+labels: {}
