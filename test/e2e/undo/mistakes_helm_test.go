@@ -22,6 +22,9 @@ var helmMistakes = []mistake{
 		later: func(s *site) {
 			withShop(s)
 			s.expectSwap("shop")
+			// The new Service has other addresses, which can't be changed.
+			service := s.in(services, "shop")
+			s.wanted[service] = s.settle()[service]
 		},
 	},
 	{

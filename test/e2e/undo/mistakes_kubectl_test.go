@@ -14,6 +14,8 @@ var (
 	withWeb = typing("kubectl apply -f web.yaml")
 	withDB  = typing("kubectl create secret generic db --from-literal password=first", "kubectl apply -f db.yaml")
 
+	withBinding = typing("kubectl create rolebinding developers --clusterrole edit --group developers")
+
 	setImage   = typing("kubectl set image deployment/web app=web:broken")
 	patchHost  = typing(`kubectl patch configmap web -p '{"data":{"host":"staging"}}'`)
 	deleteDB   = typing("kubectl delete statefulset/db pvc/data-db-0 pvc/data-db-1 secret/db")
@@ -43,7 +45,7 @@ var kubectlMistakes = []mistake{
 		name: "lost-disk", left: "persistentvolumeclaims/scratch",
 		prepare: typing("kubectl apply -f scratch.yaml"), do: typing("kubectl delete pvc scratch"),
 	},
-	{name: "scale", by: "kubectl", prepare: withWeb, do: typing("kubectl scale deployment web --replicas 0")},
+	{name: "scale", by: "kubectl", prepare: withWeb, do: typing("kubectl scale deployment web --replicas 1")},
 	{
 		name: "edit-secret", by: "kubectl",
 		prepare: withWeb, do: typing("env KUBE_EDITOR='sed -i s/Zmlyc3Q=/d3Jvbmc=/' kubectl edit secret web"),
@@ -52,10 +54,15 @@ var kubectlMistakes = []mistake{
 	{name: "remove-label", prepare: withWeb, do: typing("kubectl label service web monitored-")},
 	{name: "replace", by: "kubectl", prepare: withWeb, do: typing("kubectl replace --force -f web-bare.yaml")},
 	{name: "deny-all", by: "kubectl", prepare: withWeb, do: typing("kubectl apply -f deny.yaml")},
+	// The ID is consent enough if the incident has done nothing but take access away.
+	{name: "delete-binding", prepare: withBinding, do: typing("kubectl delete rolebinding developers")},
 	{
-		name: "delete-binding", consents: []string{withInclude},
-		prepare: typing("kubectl create rolebinding developers --clusterrole edit --group developers"),
-		do:      typing("kubectl delete rolebinding developers"),
+		name: "delete-access", consents: []string{withInclude},
+		prepare: func(s *site) {
+			withWeb(s)
+			withBinding(s)
+		},
+		do: typing("kubectl delete deployment/web rolebinding/developers"),
 	},
 	{
 		// The undo deletes a ConfigMap, and the undos of other sites write to PVs.

@@ -22,15 +22,12 @@ const (
 
 var operatorMistakes = []mistake{
 	{
-		name: "delete-namespace", consents: []string{withStatus},
+		name: "delete-namespace",
 		prepare: func(s *site) {
 			s.run("kubectl apply -f web.yaml -f store.yaml")
 			s.as(queueManager).patch(s.in(queues, "idle"), parse("{metadata: {finalizers: [%s]}}", queueFinalizer))
 		},
-		do: func(s *site) {
-			s.run("kubectl delete namespace " + s.name)
-			s.queues.stop()
-		},
+		do: func(s *site) { s.run("kubectl delete namespace " + s.name) },
 	},
 	{
 		name: "recreate-queue", consents: []string{withSwap, assumeStopped},

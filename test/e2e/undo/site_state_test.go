@@ -16,9 +16,10 @@ import (
 
 // This file reads the state of a site, and compares it without any code of keelsonctl.
 
-// siteResources are those that a mistake or its undo may touch.
+// siteResources are those that a mistake or its undo may touch. What a controller makes comes after what it is made
+// from, so a state that is read in this order never has a finished object without its results.
 var siteResources = []string{
-	configMaps, secrets, services, pvcs, deployments, statefulSets, roleBindings, queues, helmReleases, gadgets,
+	queues, helmReleases, deployments, statefulSets, pvcs, secrets, configMaps, services, roleBindings, gadgets,
 	"cronjobs.batch", "networkpolicies.networking.k8s.io",
 }
 
@@ -46,21 +47,21 @@ func (s *site) disks(ctx context.Context) ([]object, error) {
 
 // read leaves out the rotated Secret, which the rotator checks, and Helm's records, which Helm checks.
 func (s *site) read() (dump, error) {
-	all, err := s.disks(s.t.Context())
+	all, err := s.list(s.t.Context(), kustomizations, s.fluxNamespace(), metav1.ListOptions{})
 	for _, resource := range siteResources {
 		some, errList := s.own(s.t.Context(), resource)
 		all = append(all, some...)
 		err = errors.Join(err, errList)
 	}
-	deployers, errDeployers := s.list(s.t.Context(), kustomizations, s.fluxNamespace(), metav1.ListOptions{})
+	disks, errDisks := s.disks(s.t.Context())
 	d := dump{}
-	for _, o := range append(all, deployers...) {
+	for _, o := range append(all, disks...) {
 		k := keyOf(o)
 		if !isDerived(k, o) && k != s.token() && !strings.HasPrefix(k.name, "sh.helm.release.") {
 			d[k] = o
 		}
 	}
-	return d, errors.Join(err, errDeployers)
+	return d, errors.Join(err, errDisks)
 }
 
 // settle returns the state once the controllers have nothing left to do.
