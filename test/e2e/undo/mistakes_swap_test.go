@@ -82,7 +82,7 @@ var recreateDB = mistake{
 }
 
 // swapWrites is more than the writes of the swap for recreateDB. So the last swaps are not killed, but run twice.
-const swapWrites = 14
+const swapWrites = 20
 
 // swapKills returns a subtest for each write of the swap.
 func swapKills(p *plane) (all []subtest) {
