@@ -74,7 +74,8 @@
 // code must be 0, and the declared fields, passwords and disks must be as before (site_state_test.go). Two mistakes
 // can't be undone, so the command must exit with 1 and name what is left.
 //
-// A proxy kills the swap of disks after each of its writes, and a second run must finish it (mistakes_swap_test.go).
+// A proxy kills the swap of disks after each of its writes (mistakes_swap_test.go), and a pause after some. A second
+// run must then finish the undo (site_kill_test.go).
 //
 //	go test ./undo -run TestMistakes                  the flags of TestUndo skip this test
 //	go test ./undo -run TestMistakes -short           a third of the mistakes, and one kill

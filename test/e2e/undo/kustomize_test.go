@@ -106,7 +106,7 @@ func (c *kustomizeController) run(ctx context.Context, k object) error {
 		return err
 	}
 	if c.holdsRun.Swap(false) {
-		c.holdUntilSuspended(ctx, keyOf(k))
+		c.holdUntilSuspended(c.site.t.Context(), keyOf(k))
 	}
 
 	objects := source.tree[field[string](k, "spec.path")]

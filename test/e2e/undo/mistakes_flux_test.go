@@ -39,12 +39,11 @@ var fluxMistakes = []mistake{
 		do:      func(s *site) { s.deployCommit(s.app("web.yaml")) },
 		then:    func(s *site) { s.fixAndResume(s.goodApp()) },
 	},
-	{
-		name: "commit-for-child", by: "Flux", consents: []string{withPause}, isShort: true,
-		prepare: func(s *site) { s.bootstrap("root", s.withParent(s.goodApp())) },
-		do:      func(s *site) { s.deployCommit(s.withParent(s.app("web.yaml", "web-bad.yaml"))) },
-		then:    func(s *site) { s.fixAndResume(s.withParent(s.goodApp())) },
-	},
+	commitForChild,
+	// The second run finds the pause, or a part of it, and must still say how to resume.
+	commitForChild.killedAfter("killed-pause", 1),
+	commitForChild.killedAfter("killed-pause", 2),
+	commitForChild.killedAfter("killed-pause", 4),
 	{
 		name: "pruned-child", by: "Flux", consents: []string{withPause},
 		prepare: func(s *site) { s.bootstrap("root", s.withParent(s.goodApp())) },
@@ -75,6 +74,13 @@ var fluxMistakes = []mistake{
 			checkRelease(s)
 		},
 	},
+}
+
+var commitForChild = mistake{
+	name: "commit-for-child", by: "Flux", consents: []string{withPause}, isShort: true,
+	prepare: func(s *site) { s.bootstrap("root", s.withParent(s.goodApp())) },
+	do:      func(s *site) { s.deployCommit(s.withParent(s.app("web.yaml", "web-bad.yaml"))) },
+	then:    func(s *site) { s.fixAndResume(s.withParent(s.goodApp())) },
 }
 
 // withHelmRelease lets the real Helm install what helm-controller would.

@@ -11,8 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// This file has an operator, and the mistakes that involve it. For a Queue with a size, the operator keeps a password,
-// a PVC and a Deployment. It makes anew whatever is missing.
+// This file has an operator, and the mistakes that involve it. For a Queue with a size, the operator makes a password,
+// a PVC and a Deployment. Whenever it sees a new generation, it makes anew what is missing.
 
 const (
 	queues         = "queues." + sharedGroup
@@ -90,7 +90,8 @@ func (s *site) reconcileQueue(ctx context.Context, queue object) error {
 		}
 		return w.tryPatch(ctx, k, parse("{metadata: {finalizers: null}}"))
 	}
-	if size := field[int64](queue, "spec.size"); size > 0 {
+	isNew := field[int64](queue, "status.observedGeneration") != queue.GetGeneration()
+	if size := field[int64](queue, "spec.size"); size > 0 && isNew {
 		if err := s.deployQueue(ctx, queue, size); err != nil {
 			return err
 		}

@@ -37,6 +37,10 @@ type mistake struct {
 	// kept are objects that the mistake has created, and that the command must keep and name.
 	kept []string
 
+	// killAfter is the number of writes after which the undo is killed, or 0. outlivesKill says that it makes fewer.
+	killAfter    int
+	outlivesKill bool
+
 	// isAlone keeps other sites away, because a write without a namespace may join the incident of any of them.
 	isAlone bool
 	// isShort selects the mistake for -short.
@@ -48,7 +52,7 @@ type mistake struct {
 
 func allMistakes() []mistake {
 	// The slow ones begin first.
-	return slices.Concat(fluxMistakes, operatorMistakes, helmMistakes, kubectlMistakes, ownerMistakes)
+	return slices.Concat(fluxMistakes, operatorMistakes, killedSwaps(), helmMistakes, kubectlMistakes, ownerMistakes)
 }
 
 func TestMistakes(t *testing.T) {
@@ -76,7 +80,7 @@ func TestMistakes(t *testing.T) {
 			others = append(others, test)
 		}
 	}
-	runSideBySide(t, append(others, swapKills(p)...))
+	runSideBySide(t, others)
 }
 
 func (p *plane) findHelm(t *testing.T) {
@@ -120,8 +124,13 @@ func (m mistake) run(t *testing.T, p *plane) {
 		t.Skip("the PATH has neither helm nor micromamba")
 	}
 	s := m.commit(t, p)
-	s.checkPreview()
-	result := s.undo(m.consents)
+	var result *ending
+	if m.killAfter > 0 {
+		result = s.killAndRerun(m)
+	} else {
+		s.checkPreview()
+		result = s.undo(m.consents)
+	}
 	if m.left != "" {
 		result.check(1, m.left)
 	} else {

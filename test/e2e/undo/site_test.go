@@ -6,7 +6,6 @@ package undo
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -89,8 +88,8 @@ func (s *site) manifests(files ...string) dump {
 	return all
 }
 
-// awaitGap makes the next write an incident of its own.
-func (s *site) awaitGap() { <-time.After(gap) }
+// awaitGap makes the next write an incident of its own. The time that passes is itself the condition.
+func (s *site) awaitGap() { pause(s.t.Context(), gap) }
 
 // ending is how a command has ended.
 type ending struct {
@@ -161,8 +160,8 @@ func (s *site) startLoop(name string, pass func(context.Context) error) *loop {
 	l.running.Go(func() {
 		var last string
 		for ctx.Err() == nil {
-			err := pass(ctx)
-			if err != nil && !errors.Is(err, context.Canceled) && err.Error() != last {
+			err := pass(context.WithoutCancel(ctx)) // so that no write lands after stop
+			if err != nil && err.Error() != last {
 				last = err.Error()
 				s.t.Logf("%s tries again: %v", name, err)
 			}
@@ -178,7 +177,6 @@ func (l *loop) stop() {
 	l.running.Wait()
 }
 
-// pause sets the pace of a program. No check depends on it.
 func pause(ctx context.Context, d time.Duration) {
 	select {
 	case <-ctx.Done():
