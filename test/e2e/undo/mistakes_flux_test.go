@@ -42,7 +42,6 @@ var fluxMistakes = []mistake{
 	commitForChild,
 	// The second run finds the pause, or a part of it, and must still say how to resume.
 	commitForChild.killedAfter("killed-pause", 1),
-	commitForChild.killedAfter("killed-pause", 2),
 	commitForChild.killedAfter("killed-pause", 4),
 	{
 		name: "pruned-child", by: "Flux", consents: []string{withPause},

@@ -52,7 +52,8 @@ var kubectlMistakes = []mistake{
 	},
 	// Kubernetes records no manager for a write that only removes a field.
 	{name: "remove-label", prepare: withWeb, do: typing("kubectl label service web monitored-")},
-	{name: "replace", by: "kubectl", prepare: withWeb, do: typing("kubectl replace --force -f web-bare.yaml")},
+	// The first write is a deletion, and decides whose row it is.
+	{name: "replace", prepare: withWeb, do: typing("kubectl replace --force -f web-bare.yaml")},
 	{name: "deny-all", by: "kubectl", prepare: withWeb, do: typing("kubectl apply -f deny.yaml")},
 	// The ID is consent enough if the incident has done nothing but take access away.
 	{name: "delete-binding", prepare: withBinding, do: typing("kubectl delete rolebinding developers")},

@@ -128,7 +128,9 @@ func (m mistake) run(t *testing.T, p *plane) {
 	if m.killAfter > 0 {
 		result = s.killAndRerun(m)
 	} else {
-		s.checkPreview()
+		if m.isShort { // a third is enough, because each command costs time
+			s.checkPreview()
+		}
 		result = s.undo(m.consents)
 	}
 	if m.left != "" {

@@ -33,11 +33,10 @@ func (m mistake) killedAfter(name string, writes int) mistake {
 
 // killAndRerun runs the undo with all consents twice, and kills the first run with SIGKILL.
 func (s *site) killAndRerun(m mistake) *ending {
-	s.settle()
 	ctx, kill := context.WithCancel(s.t.Context())
 	defer kill()
 	proxy := &killingProxy{after: m.killAfter, kill: kill}
-	line := s.undoLine() + " --apply " + strings.Join(m.consents, " ")
+	line := fmt.Sprintf("keelsonctl undo %d -n %s %s --apply %s", s.row.ID, s.name, s.connection, strings.Join(m.consents, " "))
 	first := s.shell(ctx, strings.Replace(line, s.kubeconfig, proxy.serve(s.t, s.kubeconfig), 1))
 	s.t.Logf("%s\nafter these writes:\n%s", first, strings.Join(proxy.seen(), "\n"))
 	isKilled := ctx.Err() != nil

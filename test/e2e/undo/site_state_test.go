@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
@@ -68,11 +69,15 @@ func (s *site) read() (dump, error) {
 func (s *site) settle() (d dump) {
 	s.t.Helper()
 	awaitWithin(s.t, settleTimeout, "the controllers", func() (err error) {
+		began := time.Now()
 		d, err = s.read()
 		for k, o := range d {
 			if !isSettled(d, o) {
 				err = errors.Join(err, fmt.Errorf("%s has the status %v", k, o.Object["status"]))
 			}
+		}
+		if err != nil {
+			pause(s.t.Context(), backoff(began))
 		}
 		return err
 	})

@@ -147,7 +147,7 @@ func (s *site) run(line string) []byte {
 	return e.stdout.Bytes()
 }
 
-// loop is a program that makes a pass each second.
+// loop is a program that makes a pass about once a second.
 type loop struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -160,12 +160,13 @@ func (s *site) startLoop(name string, pass func(context.Context) error) *loop {
 	l.running.Go(func() {
 		var last string
 		for ctx.Err() == nil {
+			began := time.Now()
 			err := pass(context.WithoutCancel(ctx)) // so that no write lands after stop
 			if err != nil && err.Error() != last {
 				last = err.Error()
 				s.t.Logf("%s tries again: %v", name, err)
 			}
-			pause(ctx, time.Second)
+			pause(ctx, time.Second+backoff(began))
 		}
 	})
 	s.t.Cleanup(l.stop)
@@ -176,6 +177,9 @@ func (l *loop) stop() {
 	l.cancel()
 	l.running.Wait()
 }
+
+// backoff grows with the time that some requests have taken, or the test's own polling would choke a slow machine.
+func backoff(began time.Time) time.Duration { return min(5*time.Since(began), 3*time.Second) }
 
 func pause(ctx context.Context, d time.Duration) {
 	select {
