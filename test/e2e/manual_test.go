@@ -33,6 +33,7 @@ func TestUndoManual(t *testing.T) {
 
 	objects := guide.Read(t, "docs/objects.md")
 	undoByManual(o, objects)
+	undoOnATerminal(o)
 	undeleteByManual(o, objects)
 	undeleteSinceByManual(o, objects)
 	revertByManual(o, objects)

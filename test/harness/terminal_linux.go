@@ -86,8 +86,8 @@ func (x *Terminal) Text() string {
 // terminalTimeout only ends the wait for a command that hangs.
 const terminalTimeout = 3 * time.Minute
 
-// Answer waits for a new prompt that ends in some text, and types a line.
-func (x *Terminal) Answer(prompt, line string) {
+// Await waits for a prompt that ends in some text, and that has not been answered.
+func (x *Terminal) Await(prompt string) {
 	x.t.Helper()
 	for deadline := time.After(terminalTimeout); !strings.HasSuffix(x.Text()[x.answered:], prompt+" "); {
 		select {
@@ -98,6 +98,12 @@ func (x *Terminal) Answer(prompt, line string) {
 		}
 		x.t.Fatalf("the command does not ask %q:\n%s", prompt, x.Text())
 	}
+}
+
+// Answer awaits a prompt, and types a line.
+func (x *Terminal) Answer(prompt, line string) {
+	x.t.Helper()
+	x.Await(prompt)
 	x.answered = len(x.Text())
 	if _, err := fmt.Fprintln(x.Keyboard, line); err != nil {
 		x.t.Fatal(err)

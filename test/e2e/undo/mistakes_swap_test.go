@@ -70,6 +70,23 @@ var recreateDB = mistake{
 	},
 }
 
+// stuckSwap has a Pod that does not stop at the first try. The workload must then run on its new disks again.
+func stuckSwap() mistake {
+	m := recreateDB
+	m.name = "stuck-swap"
+	m.later = func(s *site) {
+		recreateDB.later(s)
+		pod := s.in(pods, "db-0")
+		s.as(creator).patch(pod, parse("{metadata: {finalizers: [example.com/stuck]}}"))
+		s.shell(s.t.Context(), s.undoLine()+" --apply --swap-disks --wait 2s").check(1, "the workloads run on the new disks again", "db-0")
+		if state := s.run("kubectl get statefulset/db pvc/data-db-0 -o jsonpath={..spec.replicas}{..deletionTimestamp}"); string(state) != "2" {
+			s.t.Errorf("want 2 replicas and no deletion, got %q", state)
+		}
+		s.as(creator).patch(pod, parse("{metadata: {finalizers: null}}"))
+	}
+	return m
+}
+
 // swapWrites is how many writes the undo of recreateDB makes.
 const swapWrites = 17
 

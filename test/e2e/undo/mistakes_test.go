@@ -52,7 +52,7 @@ type mistake struct {
 
 func allMistakes() []mistake {
 	// The slow ones begin first.
-	return slices.Concat(fluxMistakes, operatorMistakes, killedSwaps(), helmMistakes, kubectlMistakes, ownerMistakes)
+	return slices.Concat(fluxMistakes, operatorMistakes, killedSwaps(), []mistake{stuckSwap()}, helmMistakes, kubectlMistakes, ownerMistakes)
 }
 
 func TestMistakes(t *testing.T) {
