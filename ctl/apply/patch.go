@@ -4,6 +4,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -196,4 +197,25 @@ func (a *Applier) giveBack(ctx context.Context, r kube.Resource, s *undo.Step, l
 		}
 		return err
 	})
+}
+
+// patcher returns the merge patch for an object, or nil for no change.
+type patcher func(live *unstructured.Unstructured) map[string]any
+
+// edit patches an object as it is in the cluster, and returns the result.
+func (a *Applier) edit(ctx context.Context, h *undo.KeyHistory, manager string, patchOf patcher) (live *unstructured.Unstructured, _ error) {
+	r, err := a.Resource(ctx, h.Last().Kind())
+	if err != nil {
+		return nil, err
+	}
+	err = retry.RetryOnConflict(conflicts, func() (err error) {
+		if live, err = a.Get(ctx, r, h.Object.Namespace, h.Object.Name); live == nil {
+			return cmp.Or(err, fmt.Errorf("%s was deleted while the command was running", h.Where()))
+		}
+		if patch := patchOf(live); patch != nil {
+			live, err = a.Patch(ctx, r, live, patch, undo.ManagerOfUndo(manager, a.name))
+		}
+		return err
+	})
+	return live, err
 }

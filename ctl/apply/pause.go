@@ -4,7 +4,6 @@
 package apply
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/client-go/util/retry"
 
 	"keelson.io/keelson/undo"
 )
@@ -25,24 +23,6 @@ const pollEvery = 250 * time.Millisecond
 // settleTime is how long the deployers must be idle. One that began a run just before its pause reports that a moment
 // later.
 const settleTime = time.Second
-
-// edit patches an object as it is in the cluster, and returns the result. patchOf may return nil for no change.
-func (a *Applier) edit(ctx context.Context, h *undo.KeyHistory, manager string, patchOf func(live *unstructured.Unstructured) map[string]any) (live *unstructured.Unstructured, _ error) {
-	r, err := a.Resource(ctx, h.Last().Kind())
-	if err != nil {
-		return nil, err
-	}
-	err = retry.RetryOnConflict(conflicts, func() (err error) {
-		if live, err = a.Get(ctx, r, h.Object.Namespace, h.Object.Name); live == nil {
-			return cmp.Or(err, fmt.Errorf("%s was deleted while the command was running", h.Where()))
-		}
-		if patch := patchOf(live); patch != nil {
-			live, err = a.Patch(ctx, r, live, patch, undo.ManagerOfUndo(manager, a.name))
-		}
-		return err
-	})
-	return live, err
-}
 
 // pauseOne pauses a deployer, and returns it.
 func (a *Applier) pauseOne(ctx context.Context, p *undo.Pause) (*unstructured.Unstructured, error) {
