@@ -107,18 +107,21 @@ func (l *lister) advance(ctx context.Context, rows []undo.Row) (isDone bool, _ e
 		incidents = append(incidents, row.Incident)
 	}
 	early := slices.DeleteFunc(slices.Clone(incidents), func(i *undo.Incident) bool { return !l.mayBeginEarlier(i) })
+	late := slices.DeleteFunc(slices.Clone(incidents), func(i *undo.Incident) bool { return !l.mayEndLater(i) })
 	isMistake := func(i *undo.Incident) bool { return i.Program() == "" } // a program may have been writing for days
 	isFull := !l.All && len(rows) == ListLength
 	hasRoom := l.since > max(l.oldest, l.after) && !isFull
 	// With a mistake in hand, the search does not keep the user waiting, unless they have said how far it should go.
 	mustFill := l.All || l.after > 0 || !slices.ContainsFunc(incidents, isMistake)
 	switch {
-	case slices.ContainsFunc(incidents, l.mayEndLater):
+	case slices.ContainsFunc(late, isMistake):
 		return false, l.grow(ctx, forwards, false)
 	case slices.ContainsFunc(early, isMistake), hasRoom && mustFill:
 		return false, l.grow(ctx, backwards, false)
 	case (len(early) > 0 || hasRoom) && !l.isTired():
 		return false, l.grow(ctx, backwards, true)
+	case len(late) > 0 && !l.isTired():
+		return false, l.grow(ctx, forwards, true)
 	}
 	isNew, err := l.readContext(ctx, incidents)
 	return !isNew, err
