@@ -29,12 +29,12 @@ import (
 
 const (
 	// firstStep is the number of revisions by which a window grows at first. The steps grow where the history is quiet.
-	firstStep = 1000
+	firstStep = 128
 	// A search stops looking for what it can do without once it has taken both this time and this work. So a slow
 	// machine or network gets the same answer for a small history. A version counts once, and once more for each
 	// weighedBytes of its value.
 	patience     = 800 * time.Millisecond
-	budget       = 3000
+	budget       = 1500
 	weighedBytes = 4096
 )
 
