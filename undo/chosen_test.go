@@ -235,5 +235,10 @@ func TestDiskSwap(t *testing.T) {
 			append(slices.Clip(asked), "swap stops 1: pods/a uses a new disk", "stops"),
 		},
 		{"an interrupted swap", "--swap-disks", append(slices.Clip(plain), "put pvc/a by=keelsonctl-remove:1@2", "del pvc/a"), swapped},
+		{
+			"the user gives up an interrupted swap", "--swap-disks --exclude=pvc --exclude=secret",
+			append(slices.Clip(plain), `put deploy/db {metadata: {annotations: {keelson.io/swap: '{"volumes": {"a": "new-a"}}'}}}`),
+			[]string{"swap stops 1: "},
+		},
 	})
 }

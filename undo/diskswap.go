@@ -152,7 +152,8 @@ func (p *planner) addToSwap(swap *DiskSwap, h *KeyHistory, replaced []*SwappedCl
 	e := p.edgesAt(h, h.lastReadable())
 	uses := func(c *SwappedClaim) bool { return e.has(c.ID()) }
 	staysDeleted := h.Last().Deleted && p.selected[h] == nil
-	isAffected := slices.ContainsFunc(swap.Claims, uses) || p.wasStopped(h)
+	getsOldDisk := slices.ContainsFunc(swap.Claims, uses)
+	isAffected := getsOldDisk || p.wasStopped(h)
 	if e.hasEnded || staysDeleted || !isAffected {
 		return
 	}
@@ -162,7 +163,9 @@ func (p *planner) addToSwap(swap *DiskSwap, h *KeyHistory, replaced []*SwappedCl
 		return
 	}
 	for _, c := range replaced {
-		if c.fault != "" && uses(c) {
+		// A user who excludes all that an interrupted swap has left to do only wants the workload to run again.
+		isGivenUp := !getsOldDisk && p.isExcluded(c.deletion)
+		if c.fault != "" && uses(c) && !isGivenUp {
 			swap.Obstacles = append(swap.Obstacles, fmt.Sprintf("%s also uses %s, which can't be swapped, because %s", h.Name(), c.Name(), c.fault))
 		}
 	}

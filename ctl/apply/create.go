@@ -302,7 +302,7 @@ func withOwners(has, refs []metav1.OwnerReference) []metav1.OwnerReference {
 // oldManagers returns the managed fields of a deleted object for its successor, with those of the controllers that have
 // written since. hasStatus says that the successor has the old status.
 func oldManagers(old, live *unstructured.Unstructured, hasStatus bool) []metav1.ManagedFieldsEntry {
-	entries := slices.DeleteFunc(old.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
+	entries := slices.DeleteFunc(withoutAnnouncement(old), func(e metav1.ManagedFieldsEntry) bool {
 		isOfLostStatus := e.Subresource == "status" && !hasStatus
 		return isOfLostStatus || undo.IsUndeleter(e.Manager)
 	})
