@@ -59,10 +59,10 @@ func (i *Incident) ID() int64 { return i.first().Revision }
 // LastRevision returns that of the last write.
 func (i *Incident) LastRevision() int64 { return i.writes[len(i.writes)-1].Revision }
 
-// Began and Ended return the times of the first and the last write. Each is zero if it is unknown.
+// Began returns the time of the first write, or zero if that time is unknown.
 func (i *Incident) Began() time.Time { return cmp.Or(i.first().earliest, i.first().latest) }
 
-// Ended is described at Began.
+// Ended returns the time of the last write, or zero if that time is unknown.
 func (i *Incident) Ended() time.Time { return i.writes[len(i.writes)-1].latest }
 
 // IsCut says whether the incident is known to have begun before the period.

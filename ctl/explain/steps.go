@@ -20,8 +20,8 @@ import (
 	"keelson.io/keelson/undo/fields"
 )
 
-// InReadingOrder puts first what can do most harm: deletions, and RBAC. What needs the user comes last, beside the
-// error.
+// InReadingOrder begins with the steps that can do most harm, which are deletions and changes of RBAC. The steps that
+// need the user's attention come last, beside the error.
 func InReadingOrder(steps []*undo.Step) []*undo.Step {
 	rank := func(s *undo.Step) int {
 		isWritten := s.IsOpen() || s.Result == s.Action.Done() || apply.IsHalted(s)

@@ -127,7 +127,8 @@ func (p *Input) findIn(ctx context.Context, namespace string, ids []int64, floor
 		}
 	}
 	lost := slices.DeleteFunc(slices.Clone(chosen), func(i *undo.Incident) bool { return !s.isLost(i) })
-	// The plan itself asks for the dependents of what was deleted, and few incidents write such objects directly.
+	// A short history needs no warning if it begins before the incidents. Nor does that of a resource whose objects
+	// controllers create again, because the plan checks those objects itself if it needs them.
 	maps.DeleteFunc(s.short, func(resource string, period versions.Period) bool {
 		return period.Named < chosen[0].ID() || slices.Contains(recreated, resource)
 	})

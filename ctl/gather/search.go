@@ -38,7 +38,7 @@ const (
 	weighedBytes = 4096
 )
 
-// search is the state of one.
+// search is the state of one search for incidents.
 type search struct {
 	*history.Reader
 	// namespace is empty for the whole cluster.
@@ -94,8 +94,8 @@ func (s *search) periodAt(ctx context.Context, at versions.Moment) (versions.Per
 	return source.PeriodAt(ctx, s.Source, q, at)
 }
 
-// selectAll selects what is read of each part of the window. An object without a namespace may be a part of any
-// incident, and few are written.
+// selectAll chooses the resources that the search reads. A search in one namespace also reads the cluster-scoped
+// objects, because any incident may include them, and they are rarely written.
 func (s *search) selectAll(ctx context.Context) error {
 	resources, err := s.Resources(ctx, versions.Moment{Revision: s.oldest})
 	if err != nil {

@@ -65,7 +65,7 @@ func (c *command) addFlags(cmd *cobra.Command, prepare func(args []string) error
 		c.contents = gather.NewContents(c.Reader)
 		c.told = map[string]bool{}
 		defer func() { err = errors.Join(err, c.contents.Close()) }()
-		// A source has one newest revision. So it is opened again to see what has happened meanwhile.
+		// A source shows the store as it was when the source was opened, so each new plan opens the source again.
 		for err = errAgain; errors.Is(err, errAgain); {
 			err = run(cmd, args)
 		}

@@ -101,7 +101,7 @@ func (u *undoer) choose(ctx context.Context, rows []gather.ListRow) error {
 // idsOf returns the IDs that an answer names by the numbers of their rows, or by themselves. It returns none if any of
 // its words names no row.
 func idsOf(answer string, rows []gather.ListRow) (ids []int64) {
-	numbers, _ := parseIDs([]string{answer}, "") // there are none after an error
+	numbers, _ := parseIDs([]string{answer}, "") // a malformed answer gives no numbers
 	for _, number := range numbers {
 		switch {
 		case number <= int64(len(rows)):

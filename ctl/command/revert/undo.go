@@ -207,13 +207,13 @@ func (u *undoer) checkIncidents(w *work) error {
 	for _, i := range w.Found.Incidents {
 		if !i.Touches(u.Namespace) {
 			u.refuse(w, fmt.Sprintf("the incident %d has written nothing in the namespace %q", i.ID(), u.Namespace))
-			u.tellScope(w, "To undo it wherever it has written, run:", "")
+			u.tellForAllNamespaces(w, "To undo it wherever it has written, run:")
 			return errRefused
 		}
 	}
 	if u.isUnplaced && u.Namespace == "" && len(namespaces) > 1 {
 		u.refuse(w, "you have passed neither -n nor -A, and the incident has written in several namespaces: "+undo.Few(namespaces))
-		u.tellScope(w, "To undo it in all of them, run this command. To undo it in only one, replace -A with -n NAMESPACE:", "")
+		u.tellForAllNamespaces(w, "To undo it in all of them, run this command. To undo it in only one, replace -A with -n NAMESPACE:")
 		return errRefused
 	}
 	if len(w.Found.Lost) > 0 && !u.partial {
@@ -224,10 +224,10 @@ func (u *undoer) checkIncidents(w *work) error {
 	return nil
 }
 
-// tellScope prints the typed command for another namespace, or for all.
-func (u *undoer) tellScope(w *work, heading, namespace string) {
+// tellForAllNamespaces prints the typed command with -A.
+func (u *undoer) tellForAllNamespaces(w *work, heading string) {
 	other := *w.Input
-	other.Scope.Namespace = namespace
+	other.Scope.Namespace = ""
 	say(u.Err, "%s", heading)
 	say(u.Err, "    %s", u.typedAgain(&work{Plan: w.Plan, Input: &other}, &obstacles{}, false))
 }
@@ -239,7 +239,8 @@ func (u *undoer) tellLimits(w *work) {
 	}
 	if names := w.Outside(); len(names) > 0 && !u.hasToldOutside {
 		u.hasToldOutside = true
-		u.tellScope(w, fmt.Sprintf("The incident has also written outside of the namespace %q: %s. To undo that too, run:", u.Namespace, undo.Few(names)), "")
+		heading := fmt.Sprintf("The incident has also written outside of the namespace %q: %s. To undo that too, run:", u.Namespace, undo.Few(names))
+		u.tellForAllNamespaces(w, heading)
 	}
 	if len(w.Found.Neighbours) == 0 {
 		return

@@ -74,7 +74,7 @@ func incidentsOf(some []*write) (incidents []*undo.Incident) {
 	return incidents
 }
 
-// spanOf returns the part of the axis that some incidents cover. It is zero if there are none.
+// spanOf returns the part of the axis that some incidents cover. Without incidents, the span is zero.
 func (w *writes) spanOf(c *choice, incidents ...*undo.Incident) (s span) {
 	for _, i := range incidents {
 		from := c.x(w.at(i.ID()))

@@ -12,7 +12,7 @@ import (
 )
 
 // This file has an operator, and the mistakes that involve it. For a Queue with a size, the operator makes a password,
-// a PVC and a Deployment. Whenever it sees a new generation, it makes anew what is missing.
+// a PVC and a Deployment. At each new generation, the operator creates the missing objects again.
 
 const (
 	queues         = "queues." + sharedGroup

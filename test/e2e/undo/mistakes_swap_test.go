@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// This file has what is special about a swap of disks.
+// This file has the mistakes and the checks for a swap of disks.
 
 // replacement is what somebody has made in place of the deleted disks and password.
 type replacement struct {
@@ -18,7 +18,7 @@ type replacement struct {
 	password object
 }
 
-// expectSwap notes what has replaced the old disks and a Secret.
+// expectSwap records the new disks and the new Secret, which the swap must keep.
 func (s *site) expectSwap(secret string) {
 	now := s.settle()
 	s.replacement = &replacement{password: now[s.in(secrets, secret)]}
