@@ -211,6 +211,7 @@ func TestDiskSwap(t *testing.T) {
 		)
 	}
 	plain := started("deploy/db", "Retain")
+	recorded := `put deploy/db {metadata: {annotations: {keelson.io/swap: '{"volumes": {"a": "new-a"}}'}}}`
 	swapped := []string{"create pvc/a {volumeName:old-a}", "create pvc/b {volumeName:old-b}", "revert secret/a {a:1}", "swap stops 1: "}
 	asked := []string{"create? pvc/a", "create? pvc/b", "revert secret/a"}
 	half := func(fault string) []string {
@@ -237,8 +238,13 @@ func TestDiskSwap(t *testing.T) {
 		{"an interrupted swap", "--swap-disks", append(slices.Clip(plain), "put pvc/a by=keelsonctl-remove:1@2", "del pvc/a"), swapped},
 		{
 			"the user gives up an interrupted swap", "--swap-disks --exclude=pvc --exclude=secret",
-			append(slices.Clip(plain), `put deploy/db {metadata: {annotations: {keelson.io/swap: '{"volumes": {"a": "new-a"}}'}}}`),
+			append(slices.Clip(plain), recorded),
 			[]string{"swap stops 1: "},
+		},
+		{
+			"a new disk can't be kept once its PVC is deleted", "--swap-disks --exclude=pvc --exclude=secret",
+			append(slices.Clip(plain), recorded, "put pvc/a by=keelsonctl-remove:1@2", "del pvc/a"),
+			[]string{"swap stops 1: deployments.apps/db also uses persistentvolumeclaims/a", "stops"},
 		},
 	})
 }

@@ -72,6 +72,14 @@ type SwappedClaim struct {
 	fault string
 }
 
+// hasLostNewClaim says whether an interrupted swap has begun to delete the new PVC.
+func (c *SwappedClaim) hasLostNewClaim() bool { return c.Last().Deleted || c.IsPending() }
+
+// MustFinish says whether an interrupted swap has gone too far for the workloads to start on the new disks again.
+func (swap *DiskSwap) MustFinish() bool {
+	return len(swap.Claims) == 0 || slices.ContainsFunc(swap.Claims, (*SwappedClaim).hasLostNewClaim)
+}
+
 // planDiskSwap returns the swap, or nil if there is nothing to swap. It also returns the objects as the swap leaves
 // them for the other steps, which is without the new PVCs.
 func planDiskSwap(objects *Objects, scope Scope) (*DiskSwap, *Objects) {
@@ -163,8 +171,8 @@ func (p *planner) addToSwap(swap *DiskSwap, h *KeyHistory, replaced []*SwappedCl
 		return
 	}
 	for _, c := range replaced {
-		// A user who excludes all that an interrupted swap has left to do only wants the workload to run again.
-		isGivenUp := !getsOldDisk && p.isExcluded(c.deletion)
+		// The user may give up an interrupted swap while the workload can still start on its new PVCs.
+		isGivenUp := !getsOldDisk && p.isExcluded(c.deletion) && !c.hasLostNewClaim()
 		if c.fault != "" && uses(c) && !isGivenUp {
 			swap.Obstacles = append(swap.Obstacles, fmt.Sprintf("%s also uses %s, which can't be swapped, because %s", h.Name(), c.Name(), c.fault))
 		}

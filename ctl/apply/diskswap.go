@@ -45,8 +45,7 @@ func (a *Applier) writeWithSwap(ctx context.Context, plan *undo.Plan, write func
 	swap := plan.DiskSwap
 	if err := a.stopForSwap(ctx, swap); err != nil {
 		Halt(plan.Open())
-		isUntouched := len(swap.Claims) > 0 && !slices.ContainsFunc(swap.Claims, wasTouched)
-		if ctx.Err() == nil && isUntouched && a.startAfterSwap(ctx, swap) == nil {
+		if ctx.Err() == nil && !swap.MustFinish() && a.startAfterSwap(ctx, swap) == nil {
 			return fmt.Errorf("the disks were not swapped, and the workloads run on the new disks again: %w", err)
 		}
 		return unfinishedSwap(err)
@@ -67,9 +66,6 @@ func (a *Applier) writeWithSwap(ctx context.Context, plan *undo.Plan, write func
 	}
 	return nil
 }
-
-// wasTouched says whether an interrupted swap has begun to delete a new PVC.
-func wasTouched(c *undo.SwappedClaim) bool { return c.Last().Deleted || c.IsPending() }
 
 func unfinishedSwap(err error) error {
 	return fmt.Errorf("the swap of the disks is not finished, so its workloads may be stopped: %w. No disk was deleted. "+

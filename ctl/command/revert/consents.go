@@ -27,8 +27,12 @@ func (c *command) tellConsents(w *work, o *obstacles) (flags []string) {
 		flags = append(flags, keepingNewDisks(swap)...)
 	default:
 		c.tellSwap(swap)
-		say(c.Err, "Each command below swaps the disks. To keep the new disks instead, replace --swap-disks with %s",
-			strings.Join(keepingNewDisks(swap), " "))
+		if swap.MustFinish() {
+			say(c.Err, "Each command below ends the interrupted swap, and starts the workloads again.")
+		} else {
+			say(c.Err, "Each command below swaps the disks. To keep the new disks instead, replace --swap-disks with %s",
+				strings.Join(keepingNewDisks(swap), " "))
+		}
 		if !c.swapsDisks {
 			flags = append(flags, "--swap-disks")
 		}

@@ -102,7 +102,7 @@ func (u *undoer) aboutDisks(w *work) []question {
 	case !u.swapsDisks:
 		return []question{{
 			explain: func() { u.tellSwap(swap) }, text: "Swap the old disks back in?", choices: noDefault,
-			yes: []string{"swap-disks", "true"}, no: flagsFor("exclude", swap.Kept()),
+			yes: []string{"swap-disks", "true"}, no: flagsFor("exclude", swap.Kept()), isRequired: swap.MustFinish(),
 		}}
 	}
 	return []question{stopQuestion(undo.Few(swap.Operators))}
